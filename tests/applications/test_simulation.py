@@ -19,6 +19,7 @@ from aether_infra.applications.jars import Blueprint, read_slice
 from aether_infra.applications.package import checksum
 from aether_infra.applications.transaction import Transaction, begin
 from aether_infra.errors import AetherInfraError
+from aether_infra.operations.health import check_cluster
 
 MAX_OUTAGE_SECONDS = 30
 SHOP, OTHER = "org.example:shop", "org.example:other"
@@ -121,7 +122,8 @@ class Scenario:
         state = SharedState.read(api)
         desired = observed.describe(api, observed.read_desired(api, state), len(self.cluster.alive))
         # Restarting the node of a stuck instance is outside of the simulation.
-        stuck = f"ACTIVATING on {self.cluster.nodes[-1]}"
+        is_stuck = any(each.active_at > self.cluster.now for each in self.cluster.instances.values())
+        stuck = (f"ACTIVATING on {self.cluster.nodes[-1]}",) if is_stuck else ()
         assert not [each for each in observed.find_problems(api, state, desired) if not each.endswith(stuck)]
         assert not state.locks
 
@@ -197,6 +199,37 @@ def test_an_instance_that_fails_later_is_replaced_while_the_others_serve(simulat
         cluster.break_instance(f"{SHOP}-0:1.1.0", "node-2")
         scenario.assert_converged_on(scenario.current)
         assert not simulation.outages[SHOP]
+
+    simulate(1, check)
+
+
+@pytest.mark.parametrize("starter", ["CLI", "supervisor"])
+def test_instances_that_run_count_although_all_are_listed_as_starting(simulate, monkeypatch, capsys, starter):
+    def check(simulation: Simulation) -> None:
+        scenario, cluster, new = Scenario(simulation, slices=2), simulation.cluster, build(SHOP, "2.0.0", 2)
+        scenario.versions.append(new)
+        monkeypatch.setattr(type(cluster), "occurs", lambda _, fault, *__: fault == "wrong state")
+        if starter == "CLI":
+            assert scenario.run(deploy(f"{SHOP}:2.0.0", new)) == "done"
+            assert "warning" not in capsys.readouterr().err
+        else:
+            cluster.delete(f"{SHOP}:1.1.0")
+        scenario.assert_converged_on(new if starter == "CLI" else scenario.current)
+
+    simulate(1, check)
+
+
+def test_an_application_restarts_only_if_every_instance_of_a_slice_is_lost(simulate):
+    def check(simulation: Simulation) -> None:
+        scenario, cluster, artifact = Scenario(simulation, slices=2), simulation.cluster, f"{SHOP}-0:1.1.0"
+        for node in cluster.nodes[1:]:
+            cluster.instances[artifact, node].is_lost = True
+        simulation.sleep(60)
+        assert not cluster.stops
+        problems = check_cluster(simulation.connect("node-1")).problems
+        assert ["LOST on node-2" in each for each in problems] == [True]
+        cluster.instances[artifact, "node-1"].is_lost = True
+        scenario.assert_converged_on(scenario.current)
 
     simulate(1, check)
 

@@ -5,10 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-import shlex
-import shutil
 import socket
-import subprocess
 import sys
 
 import pytest
@@ -19,45 +16,7 @@ from hypothesis import strategies as st
 from aether_infra.applications.desired import Record
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.scripts import read_script, strip_comments, strip_python_comments
-from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, join_scripts, render_supervisor
-
-FUNCTIONS = render_supervisor(FIXED_ID_SCRIPTS[:-1])
-SHELLS = {
-    "dash, mawk": ("dash", "mawk"),
-    "dash, gawk": ("dash", "gawk"),
-    "busybox": ("busybox sh", "busybox awk"),
-}
-
-
-@pytest.fixture(params=SHELLS.values(), ids=SHELLS, scope="module")
-def shell(request):
-    """Run commands after the supervisor's functions, as nodes get them, and return the output."""
-    sh, awk = request.param
-    if not all(shutil.which(each.split()[0]) for each in request.param):
-        pytest.skip(f"needs {sh} and {awk}")
-
-    def run(commands, stdin="", environment=(), **variables):
-        assignments = "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in variables.items())
-        script = f'awk() {{ {awk} "$@"; }}\n{FUNCTIONS}{assignments}{commands}'
-        result = subprocess.run(
-            [*sh.split(), "-c", script],
-            input=stdin.encode(),
-            env={
-                "PATH": os.environ["PATH"],
-                "CORE_MAX": "3",
-                "NODE_ID": "a",
-                "CLUSTER_PEERS": "a:a:1,b:b:1,c:c:1",
-                **dict(environment),
-            },
-            capture_output=True,
-            timeout=60,
-            check=False,
-        )
-        assert result.stderr == b""
-        return result.stdout.decode()
-
-    return run
-
+from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, join_scripts
 
 TEXT = st.text(st.sampled_from('ab ,:{}[]"\\/\t\n&%é😀'), max_size=6)
 SCALARS = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | TEXT
@@ -330,16 +289,18 @@ PLANS = {
         "yes",
         "delete g:app:1 g:app:2",
     ),
-    "instance is missing": (
-        f"{BOTH}run g:web:2 2 2 3 3\nnodes 3\n",
+    "instance is missing": (f"{BOTH}run g:web:2 2 2 3 3\nnodes 3\n", "yes", "scale g:app:2 g:web:2"),
+    "instance is missing while another starts": (
+        f"{BOTH}run g:web:2 1 2 3 3\nnodes 3\n",
         "yes",
         "wait g:app:2 for a missing instance of g:web:2",
     ),
     "instance stays missing": (
-        f"{BOTH}run g:web:2 2 2 3 3\nnodes 3\noverdue g:app:2\n",
+        f"{BOTH}run g:web:2 1 2 3 3\nnodes 3\noverdue g:app:2\n",
         "yes",
         "scale g:app:2 g:web:2",
     ),
+    "every instance is lost": (f"{BOTH}run g:web:2 0 3 3 3\nlost g:web:2\n", "yes", "delete g:app:2"),
     "node is missing": (f"{BOTH}run g:web:2 2 2 3 3\nnodes 2\noverdue g:app:2\n", "yes", ""),
     "a later release has scaled": (f"{BOTH}run g:web:2 2 2 2 -\nnodes 3\n", "yes", ""),
 }
@@ -348,54 +309,6 @@ PLANS = {
 @pytest.mark.parametrize(("facts", "is_applied", "plan"), PLANS.values(), ids=PLANS)
 def test_plan(shell, facts, is_applied, plan):
     assert shell(f"plan_applications {is_applied}", WANT + facts).strip() == plan
-
-
-def slice_list(**slices):
-    """A response of `/api/slices`. Each slice has the states of its instances on the nodes a, b and c."""
-    rows = [
-        {
-            "artifact": f"g:{name}:1.0",
-            "version": "" if name == "ghost" else "1.0",
-            "targetInstances": 3,
-            "instances": [
-                {"nodeId": node, "state": state} for node, state in zip("abc", states.split(), strict=True)
-            ],
-        }
-        for name, states in slices.items()
-    ]
-    return json.dumps({"slices": rows})
-
-
-@pytest.mark.parametrize(
-    ("slices", "node"),
-    [
-        ({"x": "ACTIVE ACTIVE ACTIVE"}, ""),
-        ({"x": "ACTIVE ACTIVE ACTIVE", "y": "ACTIVE ACTIVATING LOADED"}, "b"),
-        ({"x": "LOADING LOADING LOADING"}, ""),
-        ({"x": "ACTIVE ACTIVE ACTIVE", "ghost": "ACTIVE UNLOADING ACTIVE"}, ""),
-        ({"x": "ACTIVATING ACTIVE ACTIVE", "y": "ACTIVE LOAD LOAD"}, "b"),
-    ],
-)
-def test_one_node_with_a_stuck_instance_restarts_if_no_slice_depends_on_it(shell, slices, node):
-    commands = 'get() { echo "$listed"; }; observe_slices leader | choose_stuck_node'
-    assert shell(commands, listed=slice_list(**slices)).strip() == node
-
-
-@pytest.mark.parametrize(
-    ("change", "repairs"),
-    [
-        (":", True),
-        ("locks=held", False),
-        ("can_repair=no", False),
-        ('has_flag() { [ "$1" != c ]; }', False),
-        ("listed=$healthy", False),
-    ],
-)
-def test_a_repair_needs_the_leaders_view_and_all_other_nodes(shell, change, repairs):
-    commands = f"""get() {{ echo "$listed"; }}; has_flag() {{ :; }}; running=$(observe_slices own); {change}
-        needs_repair && echo yes"""
-    lists = {"listed": slice_list(x="LOADED ACTIVE ACTIVE"), "healthy": slice_list(x="ACTIVE ACTIVE ACTIVE")}
-    assert shell(commands, **HEALTHY, **lists, can_repair="yes", state="connected") == "yes\n" * repairs
 
 
 @pytest.mark.parametrize(

@@ -6,9 +6,14 @@ Sources, in https://github.com/pragmaticalabs/pragmatica (1.0.0-alpha):
   belong to another one. A new leader rebuilds its state from blueprints and slice targets (ClusterDeploymentManager).
 - If an instance fails permanently, the leader removes its blueprint, unless each slice has activated an instance since
   the blueprint was applied. It replaces the instance only when the slice's target is written again (the same class).
+- A node repeats an unanswered write after 30 s. If that was part of a stop, it then unloads the next instance of the
+  same artifact, which can stay listed as `ACTIVE` (NodeDeploymentManager.handleUnloading).
 - A node keeps the bytes that it has loaded for an artifact until it unloads it (SliceStore).
-- Each node has its own index of instances (DeploymentMap) and its own events.
-- Consensus identifies a batch by a hash of its content, and can drop or repeat one (RabiaEngine).
+- Each node has its own index of instances (DeploymentMap) and its own events. It keeps the last 1,000: one for each
+  write of `LOAD` or `ACTIVE`. An unloading instance also writes `ACTIVE` (ClusterEventAggregator).
+- A slice can be scaled only if a blueprint has it, and not below that blueprint's minimum (SliceRoutes).
+- Consensus identifies a batch by a hash of its content, and can drop or repeat one (RabiaEngine). A repeated write
+  leaves a running instance listed as `LOADING` or `ACTIVATING`: about one in six, on five real nodes.
 """
 
 from __future__ import annotations
@@ -36,6 +41,7 @@ FAULTS = (
     "stale row",
     "stuck instance",
     "slow instance",
+    "wrong state",
     "ignored blueprint",
     "repeated write",
     "no response",
@@ -47,6 +53,10 @@ class Instance:
     jar: bytes
     active_at: float
     is_stopping: bool = False
+    is_lost: bool = False
+    """Whether its node has unloaded it, although it is still listed."""
+    listed_as: str = "ACTIVE"
+    """Its state in the list of slices once it runs."""
 
 
 @define
@@ -87,7 +97,8 @@ class FaultyCluster(Cluster):
     def serving(self, artifact: str) -> set[bytes]:
         """The JARs with which an artifact responds to requests."""
         found = (self.instances.get((artifact, node)) for node in self.alive)
-        return {each.jar for each in found if each and each.active_at <= self.now and not each.is_stopping}
+        started = (each for each in found if each and each.active_at <= self.now)
+        return {each.jar for each in started if not each.is_stopping and not each.is_lost}
 
     def later(self, seconds: float, action: Callable[[], object]) -> None:
         heapq.heappush(self._timers, (self.now + seconds, next(self._order), action))
@@ -185,10 +196,22 @@ class FaultyCluster(Cluster):
                 seconds = inf
             elif node == self.nodes[-1] and self.occurs("slow instance"):
                 seconds += self.rng.uniform(4, 40)
-            self.instances[artifact, node] = Instance(self.jars[artifact], self.now + seconds)
+            self.instances[artifact, node] = instance = Instance(self.jars[artifact], self.now + seconds)
+            if self.occurs("wrong state"):
+                instance.listed_as = self.rng.choice(["LOADING", "ACTIVATING"])
+            self._record("DEPLOYMENT_STARTED", artifact, node)
+            self.later(seconds, partial(self._activated, instance, artifact, node))
             self.stale.pop((artifact, node), None)
         if behavior == "Fails":
             self.later(0.5, partial(self._fail, artifact, self.targets[base(artifact)][1]))
+
+    def _activated(self, instance: Instance, artifact: str, node: str) -> None:
+        if not instance.is_stopping and node in self.alive:
+            self._record("DEPLOYMENT_COMPLETED", artifact, node)
+
+    def _record(self, type_: str, artifact: str, node: str) -> None:
+        event = {"type": type_, "details": {"artifact": artifact, "nodeId": node}}
+        self.events = [*self.events, event][-1000:]
 
     def _fail(self, artifact: str, id_: str) -> None:
         jars = [
@@ -201,6 +224,7 @@ class FaultyCluster(Cluster):
 
     def _unloaded(self, key: tuple[str, str]) -> None:
         self.instances.pop(key, None)
+        self._record("DEPLOYMENT_COMPLETED", *key)
         if self.occurs("stale row"):
             # NodeDeploymentManager.unpublishEndpointsForSlice writes ACTIVE once more before the row is removed.
             self.stale[key] = self.rng.choice(["UNLOADING", "ACTIVE"])
@@ -236,6 +260,11 @@ class FaultyCluster(Cluster):
         return self.config
 
     def _scale(self, artifact: str, instances: int) -> dict[str, str]:
+        minimums = [slices[artifact] for slices in self.blueprints.values() if artifact in slices]
+        if not minimums:
+            raise RefusedError("Slice is not part of any active blueprint")
+        if instances < minimums[0]:
+            raise RefusedError(f"Requested {instances} instances but blueprint minimum is {minimums[0]}")
         self.counts[artifact] = instances
         self._start(artifact)
         return {"status": "scaled"}
@@ -244,7 +273,11 @@ class FaultyCluster(Cluster):
         states = {} if observer == self.leader else dict(self.stale)
         for key, each in self.instances.items():
             states[key] = (
-                "UNLOADING" if each.is_stopping else "ACTIVE" if each.active_at <= self.now else "ACTIVATING"
+                "UNLOADING"
+                if each.is_stopping
+                else each.listed_as
+                if each.active_at <= self.now
+                else "ACTIVATING"
             )
         found = []
         for artifact in sorted({artifact for artifact, _ in states}):

@@ -1,7 +1,8 @@
 """Runs the CLI's transaction and the leader's supervisor against `faulty_aether`, in virtual time.
 
 The transaction is the real one, above a fake transport. The supervisor is the real shell, from `keep_applications` down
-to `get` and `admin_request`. Only its disk is simulated here: the core nodes save a record and its JARs after a delay.
+to `get` and `admin_request`. Its disk is simulated here: the core nodes save a record and its JARs after a delay.
+So are their reports of lost instances, which `cluster/test_instances.py` covers.
 """
 
 from __future__ import annotations
@@ -189,6 +190,9 @@ class Simulation:
                 cluster.later(self.rng.uniform(0.3, 2), lambda node=node: self._save(node))
         if cluster.now - self._round_at >= ROUND_SECONDS and cluster.has_leader and self.watched:
             self._round_at = cluster.now
+            for node in cluster.alive:
+                lost = [key[0] for key, each in cluster.instances.items() if key[1] == node and each.is_lost]
+                cluster.config[f"aether-infra.inactive.{node}"] = " ".join(lost) or "-"
             # A round takes real time. It is skipped while a live CLI has the lock, and while nothing changes.
             stamps = [float(value.split()[1]) for key, value in cluster.config.items() if ".lock." in key]
             is_locked = self._lock and cluster.now - max(stamps, default=0) < 2 * lock.RENEW_SECONDS

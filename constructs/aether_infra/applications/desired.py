@@ -14,13 +14,14 @@ The other keys below `aether-infra`:
     applied     the last generation that was fully applied; `replacing ID` while an application is being replaced,
                 and `replacing -` while only its JARs are
     address.ID  the IP address of a core node, which Aether's API does not report
+    inactive.ID `ARTIFACT ...` or `-`: the slices that a core node should run but does not, whatever Aether lists
     stalled     `ID REASON;...`: why the leader cannot converge an application. The id `*` stands for all
     lock.TOKEN  see `lock.py`
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final, Self
 
 from attrs import astuple, evolve, field, frozen
@@ -135,6 +136,8 @@ class SharedState:
     addresses: Mapping[str, str]
     stalled: Mapping[str, str]
     """What the leader is waiting for, by the id of the application."""
+    inactive: Mapping[str, Collection[str]]
+    """The slices that each core node reports as not running on it."""
 
     @classmethod
     def read(cls, api: ManagementApi) -> Self:
@@ -158,6 +161,7 @@ class SharedState:
                 locks={f"lock.{token}": value for token, value in below("lock.").items()},
                 addresses=below("address."),
                 stalled={id_: reason for id_, _, reason in stalled if reason},
+                inactive={node: {*value.split()} - {"-"} for node, value in below("inactive.").items()},
             )
 
     @property

@@ -12,6 +12,7 @@ from urllib.parse import quote
 from attrs import frozen
 
 from aether_infra.applications.desired import Entry, Record, SharedState, Version
+from aether_infra.applications.instances import read_instances
 from aether_infra.applications.jars import base_of
 from aether_infra.errors import CommandError
 from aether_infra.remote.management_api import ApiError, ManagementApi
@@ -108,16 +109,6 @@ def read_membership(api: ManagementApi) -> Membership:
         core = [*listed[:size], *(node for node in listed[size:] if node in connected)]
         leader = status["cluster"].get("leaderId") or "none"
         return Membership(status["nodeId"], "" if leader == "none" else leader, core, connected, size)
-
-
-def read_instances(api: ManagementApi) -> dict[str, dict[str, str]]:
-    """The state of every instance, by artifact and node."""
-    with api.expecting("list of slices"):
-        slices = api.fetch(api.routes.slices).get("slices", [])
-        return {
-            each["artifact"]: {item["nodeId"]: item["state"] for item in each.get("instances", [])}
-            for each in slices
-        }
 
 
 def read_targets(api: ManagementApi) -> dict[str, int]:

@@ -18,6 +18,7 @@ from attrs import frozen
 
 from aether_infra.applications import observed, package
 from aether_infra.applications.desired import Version
+from aether_infra.applications.instances import read_instances
 from aether_infra.applications.jars import Blueprint, base_of
 from aether_infra.applications.lock import Lock
 from aether_infra.applications.observed import Membership, RunningSlice
@@ -179,7 +180,7 @@ class Rollout:
     def _read_instances(self, nodes: Membership) -> dict[str, dict[str, str]]:
         return {
             artifact: {node: state for node, state in states.items() if node in nodes.connected}
-            for artifact, states in observed.read_instances(self._api).items()
+            for artifact, states in read_instances(self._api).items()
         }
 
     def _read_slices(self, counts: Mapping[str, int], nodes: Membership) -> list[RunningSlice]:

@@ -38,6 +38,8 @@ class Routes:
     activate: str = ""
     """Undoes a drain."""
     slices: str = ""
+    loaded_slices: str = ""
+    """The slices that one node has loaded. Set only where the states in `slices` must be verified."""
     events: str = ""
     blueprints: str = ""
     blueprint: str = ""
@@ -116,6 +118,7 @@ _ALPHA_ROUTES: Final = Routes(
     drain="/node/drain/{}",
     activate="/node/activate/{}",
     slices="/slices",
+    loaded_slices="/node/slices",
     events="/events",
     blueprints="/blueprints",
     blueprint="/blueprint/{}",
@@ -136,6 +139,7 @@ _RC1_ROUTES: Final = evolve(
     lifecycle="/nodes/lifecycle/{}",
     drain="/nodes/drain/{}",
     activate="",  # a drain terminates the process
+    loaded_slices="",
     blueprint="/blueprints/{}",
     blueprint_status="/blueprints/status/{}",
     apply_blueprint="/blueprints",

@@ -267,6 +267,7 @@ class Node(threading.Thread):
             "blueprints",
             "config/overrides",
             "node/routes",
+            "node/slices",
         )
         paths += [f"{API}/{name}" for name in names]
         requests = {
@@ -384,14 +385,14 @@ class Cluster:
             lambda: self.nodes[0].get(f"{API}/slices")[1]["slices"][0]["minInstances"] == len(self.nodes),
         )
 
-    def stick(self) -> None:
-        """Let the instance on the last node get stuck. Only that node must restart."""
+    def stick(self, fault: str = "stick") -> None:
+        """Let the instance on the last node get stuck, or `lose` it. Only that node must restart."""
         if self.options.jar:
             return
         *others, node = self.nodes
         processes, stuck = list(map(Node.java, others)), node.java()
         node.is_planned = True  # on a busy host, the restart can outlast the container's health check
-        node.get("/fake/stick", change=b"{}")
+        node.get(f"/fake/{fault}", change=b"{}")
         self.wait_for(f"{node.id} restarted", lambda: node.java() not in {stuck, None})
         self.wait_until_healthy("a stuck instance repaired", len(others))
         node.is_planned = False
@@ -664,7 +665,9 @@ def main(
     parser.add_argument("stack", type=Path, help="Terraform JSON of a stack")
     steps = "start, deploy, roll[=STACK], scale=STACK, resize, delete=COUNT, kill=SECONDS, crash, cut=SECONDS, isolate"
     parser.add_argument(
-        "steps", nargs="+", help=f"{steps}, restart[=SECONDS], drift, stick, scrape, forget, load, count"
+        "steps",
+        nargs="+",
+        help=f"{steps}, restart[=SECONDS], drift, stick[=lose], scrape, forget, load, count",
     )
     parser.add_argument("--jar", type=Path, help="the JAR of a real node; default: a fake")
     parser.add_argument("--java", type=Path, default=shutil.which("java"), help="default: the one in PATH")

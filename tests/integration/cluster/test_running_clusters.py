@@ -32,7 +32,7 @@ def scenario(subtests):
 
 def test_fargate_repairs_its_instances_and_rolls_its_nodes(scenario, tmp_path):
     stack = write_stack(FargateCluster, tmp_path / "stack.json", release=RELEASE)
-    scenario(stack, "start", "deploy", "drift", "stick", "scrape", "roll")
+    scenario(stack, "start", "deploy", "drift", "stick", "stick=lose", "scrape", "roll")
 
 
 def test_ec2_survives_crashes_and_restores_only_the_desired_applications(scenario, tmp_path):

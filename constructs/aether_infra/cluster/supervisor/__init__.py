@@ -30,6 +30,7 @@ FIXED_ID_SCRIPTS: Final = (
     *SHARED_SCRIPTS,
     "resize-cluster.sh",
     "observe-node.sh",
+    "verify-instances.sh",
     "repair-instances.sh",
     "decide-node.sh",
     "watch-node.sh",

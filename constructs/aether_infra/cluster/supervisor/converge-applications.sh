@@ -102,7 +102,7 @@ track_plan() { # plan
 }
 converge() { # the ids of the connected nodes
     # A deployment that starts meanwhile shows in the locks, so they are read last.
-    have=$(observe_blueprints) && slice_facts=$(observe_slices 127.0.0.1) && read_overrides || return
+    have=$(observe_blueprints) && slice_facts=$(observe_slices) && read_overrides || return
     [ -z "$locks" ] && [ "$(override desired)" = "$record" ] || return
     applied_state=$(override applied) is_changing=yes
     case $record in *';current infra.aether:'*) adopt; return ;; esac

@@ -1,9 +1,9 @@
 # Observe the node as the others see it. Its own readiness means nothing after a network partition.
 #
-# Reads: API_NODE_ROUTES API_PROBE API_SLICES API_STATUS NODE_ID READINESS_PATH api connections known_routes leader
-#   led_peers live_peers members others position routes running state
-# Sets: api connections is_alive is_complete is_ready is_stuck known_routes leader led_peers live_peers lost_routes
-#   members misses_connection routes running runs_all
+# Reads: API_NODE_ROUTES API_PROBE API_STATUS NODE_ID READINESS_PATH api connections known_routes leader led_peers
+#   live_peers members others position routes state
+# Sets: api connections is_alive is_ready known_routes leader led_peers live_peers lost_routes members misses_connection
+#   routes
 
 # Sets `leader` and `members`. Aether reports a missing leader as "none".
 read_status() { # host
@@ -65,19 +65,4 @@ observe_routes() {
     elif [ -z "$routes" ] && [ "$state" = connected ] && [ "$(count has_routes)" -gt 0 ]; then
         lost_routes=yes
     fi
-}
-# Sets `runs_all` (this node runs every active slice), `is_complete` (no slice lacks an instance that this node could
-# run) and `is_stuck` (an instance is active elsewhere, but not on this node).
-observe_instances() {
-    [ -n "$API_SLICES" ] && running=$(observe_slices 127.0.0.1) || return
-    answers=$(echo "$running" | awk '
-    $1 == "run" && $7 != "ACTIVE" {
-        if ($3 > 0) remote = 1
-        if ($3 < $5) incomplete = 1
-        if ($3 > 0 && $7 != "NONE") stuck = 1
-    }
-    END { print (remote ? "no" : "yes"), (incomplete ? "no" : "yes"), (stuck ? "yes" : "no") }')
-    read -r runs_all is_complete is_stuck <<END
-$answers
-END
 }

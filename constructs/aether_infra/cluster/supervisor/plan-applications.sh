@@ -9,11 +9,13 @@
 #   previous APPLICATION                     the record has this version for a rollback
 #   have APPLICATION SLICE INSTANCES         a blueprint of the cluster has it
 #   run SLICE ACTIVE ALL TARGET MINIMUM      it has instances; ALL excludes those that are unloading
+#   lost SLICE                               no instance runs, and Aether will not start one
 #   overdue APPLICATION                      it has been in every plan for a while
 #   nodes COUNT                              this many core nodes are connected
 #
 #   adopt APPLICATION [OLD]        it was deployed with another tool: add it to the record, in place of an old id
-#   delete APPLICATION [RECORDED]  delete its blueprint; the recorded version of the application has one too
+#   delete APPLICATION [RECORDED]  delete its blueprint; the recorded version of the application has one too. An
+#                                  application with a lost slice is deleted so that it can start again
 #   start APPLICATION STAGE        start its slices up to a stage, or `all`
 #   reset APPLICATION [STAGE]      apply its blueprint again: a slice has no instance, or else the scaler has changed it
 #   scale APPLICATION SLICE        ask for its missing instances. Aether does not replace one that has failed, and unlike
@@ -31,7 +33,7 @@ plan_applications() { # `yes` if the record has been applied, so that any other 
     }
     $1 == "have" { present[$2] = has[$2, $3] = known[base($3)] = 1 }
     $1 == "run" { listed[$2] = 1; active[$2] = $3; all[$2] = $4; target[$2] = $5; minimum[$2] = $6 }
-    $1 == "previous" || $1 == "overdue" { is[$1, $2] = 1 }
+    $1 == "previous" || $1 == "overdue" || $1 == "lost" { is[$1, $2] = 1 }
     $1 == "nodes" { nodes = $2 }
     END {
         for (slice in owner) if (!active[slice]) is_down[owner[slice]] = 1
@@ -62,7 +64,7 @@ plan_applications() { # `yes` if the record has been applied, so that any other 
         for (slice in listed) if (active[slice] && !(base(slice) in known)) print "evict", slice
         for (name in recorded) {
             application = recorded[name]
-            first = last = ignored = -1; has_drifted = 0; starting = lacking = ""
+            first = last = ignored = -1; has_drifted = is_lost = is_busy = 0; starting = lacking = ""
             for (slice in owner) {
                 if (owner[slice] != application) continue
                 if (stage[slice] > last) last = stage[slice]
@@ -70,6 +72,7 @@ plan_applications() { # `yes` if the record has been applied, so that any other 
                     if (first < 0 || stage[slice] < first) first = stage[slice]
                     continue
                 }
+                is_lost += is["lost", slice]; is_busy += (active[slice] < all[slice])
                 if (!active[slice]) starting = first_of(starting, slice)
                 if (!(slice in listed)) { has_drifted = 1; if (stage[slice] > ignored) ignored = stage[slice] }
                 # Only a release with a minimum has pinned counts. The others scale on purpose.
@@ -79,10 +82,11 @@ plan_applications() { # `yes` if the record has been applied, so that any other 
             if (first < 0 && !has_drifted && starting == "" && lacking == "") continue
             if (application in blocker) {
                 if (blocker[application] != application) print "wait", application, "for the blueprint", blocker[application]
-            } else if (first >= 0 && starting == "") print "start", application, (first == last ? "all" : first)
+            } else if (is_lost) print "delete", application
+            else if (first >= 0 && starting == "") print "start", application, (first == last ? "all" : first)
             else if (ignored >= 0) print "reset", application, (first < 0 ? "all" : ignored)
             else if (first < 0 && has_drifted) print "reset", application
-            else if (first < 0 && lacking != "" && is["overdue", application]) print "scale", application, lacking
+            else if (first < 0 && lacking != "" && (!is_busy || is["overdue", application])) print "scale", application, lacking
             else if (starting == "") print "wait", application, "for a missing instance of", lacking
             else print "wait", application, "for", starting, "to start"
         }

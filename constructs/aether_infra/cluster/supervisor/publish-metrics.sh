@@ -28,7 +28,7 @@ print_metrics() {
     if [ "$is_core" = yes ] && [ -n "$API_SLICES" ]; then
         flag_gauge storage_writable is_writable
         read_overrides
-        { wanted_slices "$(newest_record)" && observe_slices 127.0.0.1; } | assess_applications | awk '
+        { wanted_slices "$(newest_record)" && observe_slices; } | assess_applications | awk '
         {
             label = "{application=\"" $1 "\"} "
             runs = runs "aether_infra_application_running" label $2 "\n"

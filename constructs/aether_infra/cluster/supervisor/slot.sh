@@ -163,7 +163,7 @@ copy_applications() ( # A slot without a volume would otherwise enter the next c
     [ "$is_copied" = yes ]
 )
 is_restored() {
-    read_overrides && slice_facts=$(observe_slices 127.0.0.1) || return
+    read_overrides && slice_facts=$(observe_slices) || return
     desired=$(newest_record)
     if [ -z "$desired" ]; then return; fi
     [ "$(override applied)" = "$(generation_of "$desired")" ] &&

@@ -1,9 +1,12 @@
 # Run an Aether node, and restart it if it cannot recover. $@ is the command that starts the node; default: Java.
 #
-# Reads: DRAIN_SECONDS NODE_ID PREVIOUS_NODE_TIMEOUT REJOIN_SECONDS RETIRE_STAGGER START_STAGGER earlier
-#   is_core is_retiring java later later_count restarts size
+# Reads: DRAIN_SECONDS NODE_ID PREVIOUS_NODE_TIMEOUT REJOIN_SECONDS RETIRE_STAGGER START_STAGGER core earlier is_core
+#   is_retiring java later later_count members restarts size
 # Sets: CORE_MAX NODE_ID java restarts
 
+lists_this_node() { # host
+    read_status "$1" && has_line "$members" "$NODE_ID"
+}
 wait_for_turn() {
     if [ "$is_core" = no ] || [ "$REJOIN_SECONDS" = 0 ]; then return; fi
     live=0 dead_earlier=0 previous=''
@@ -14,7 +17,13 @@ wait_for_turn() {
     for host in $later; do
         if is_live "$host"; then live=$((live + 1)); fi
     done
-    if [ "$live" -gt 0 ]; then
+    if [ -e /tmp/repair ] && [ "$live" = $((core - 1)) ]; then
+        # The address is the same, and the others drop a process that stops cleanly within seconds.
+        waited=0
+        while pause 1 && [ "$(count lists_this_node)" != 0 ] && [ "$waited" -lt "$REJOIN_SECONDS" ]; do
+            waited=$((waited + 1))
+        done
+    elif [ "$live" -gt 0 ]; then
         # The running cluster still remembers this node's previous process, and would isolate a new one. Earlier nodes
         # that are down may also be waiting here, and start first.
         pause $((REJOIN_SECONDS + START_STAGGER * dead_earlier))
@@ -48,11 +57,12 @@ trap terminate_node TERM # as process 1, a shell without a trap ignores SIGTERM
 prepare_node wc
 while :; do
     leave_load_balancer
-    rm -f /tmp/joined /tmp/joined-once /tmp/restart /tmp/repair
+    rm -f /tmp/joined /tmp/joined-once /tmp/restart
     # The tasks of a worker service have no id. The watcher must know it, so it is generated here and not by the node.
     export NODE_ID="${given_id:-worker-$(cut -c 1-8 /proc/sys/kernel/random/uuid)}"
     wait_until_listed
     wait_for_turn
+    rm -f /tmp/repair
     write_settings
     find_size
     export CORE_MAX="$size"

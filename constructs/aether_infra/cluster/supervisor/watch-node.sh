@@ -3,16 +3,17 @@
 # /tmp/health/serving  exists while the node can receive traffic; load balancers request this file
 # /tmp/health/ready    the same for Kubernetes, whose rolling updates also wait for it
 # /tmp/health/member   exists while the node is a connected member, even if it lacks an application
+# /tmp/health/stuck    exists while the node is waiting to restart, because it lacks an instance
 # /tmp/joined          exists once the next core node may be updated
 # /tmp/joined-once     exists once the node has joined its cluster
 # /tmp/restart         says why the node must be restarted
 # /tmp/repair          exists if that restart must keep the container, which is faster
 #
-# Reads: API_ACTIVE_STATE API_CONFIG_OVERRIDES API_DIALECT API_DRAIN API_LIFECYCLE API_SLICES CLUSTER_PEERS
-#   FAST_INTERVAL KILL_TIMEOUT LAG_TIMEOUT NODE_ID RECORD api has_joined is_core is_ready is_unmanaged java leader
-#   live_peers locks members overrides state stuck_seconds stuck_since
-# Sets: api can_repair has_jars has_joined has_state is_complete is_cut_off is_draining is_stuck is_unmanaged
-#   known_routes lost_routes restarts running runs_all state state_seconds uptime
+# Reads: API_ACTIVE_STATE API_CONFIG_OVERRIDES API_DIALECT API_DRAIN API_LIFECYCLE API_LOADED_SLICES CLUSTER_PEERS
+#   FAST_INTERVAL KILL_TIMEOUT LAG_TIMEOUT NODE_ID RECORD api has_joined inactive is_core is_ready is_unmanaged java
+#   leader live_peers locks members overrides state stuck_seconds
+# Sets: api can_repair has_jars has_joined has_state inactive is_complete is_cut_off is_draining is_stuck is_unmanaged
+#   known_routes lost_routes restarts runs_all state state_seconds uptime
 
 restart() { # reason
     log "restarting the node: $1"
@@ -69,7 +70,7 @@ maintain_cluster() {
 act() { # the output of `decide`
     case $1 in
     restart\ *) restart "${1#restart }" ;;
-    repair) touch /tmp/repair && restart 'an instance is stuck on it' ;;
+    repair) touch /tmp/repair && restart "it does not run $inactive" ;;
     proceed) touch /tmp/joined ;;
     join)
         log "the node has joined its cluster"
@@ -89,7 +90,7 @@ act() { # the output of `decide`
 
 watch_node() { # how often the node was restarted because it had not joined
     restarts=$1 started_at=$(now) state='' has_joined=no is_unmanaged=no is_draining=no known_routes='' lost_routes=no
-    runs_all=yes is_complete=yes is_stuck=no has_jars=no has_state=yes api=unknown can_repair=no running=''
+    runs_all=yes is_complete=yes is_stuck=no has_jars=no has_state=yes api=unknown can_repair=no inactive=''
     while :; do
         observe_node
         new_state=$(classify_node)
@@ -99,7 +100,7 @@ watch_node() { # how often the node was restarted because it had not joined
         isolated | leaderless) [ "$has_joined" = yes ] || rm -f /tmp/joined ;;
         connected)
             # A node that cannot tell what it runs has not joined.
-            if [ -n "$API_SLICES" ]; then is_complete=no; fi
+            if [ -n "$API_LOADED_SLICES" ]; then is_complete=no; fi
             maintain_cluster
             ;;
         esac
@@ -115,7 +116,7 @@ watch_node() { # how often the node was restarted because it had not joined
         set_flag /tmp/health/serving should_serve
         set_flag /tmp/health/ready should_be_ready
         set_flag /tmp/health/member is_connected_member
-        if [ -n "$stuck_since" ] || { [ "$has_joined" = no ] && [ "$is_unmanaged" = no ]; }; then
+        if needs_repair || { [ "$has_joined" = no ] && [ "$is_unmanaged" = no ]; }; then
             pause "$FAST_INTERVAL"
         else
             await_next_round

@@ -1,0 +1,49 @@
+"""Runs the supervisor's functions with every shell and awk that an image may have."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import subprocess
+
+import pytest
+
+from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, render_supervisor
+
+FUNCTIONS = render_supervisor(FIXED_ID_SCRIPTS[:-1])
+SHELLS = {
+    "dash, mawk": ("dash", "mawk"),
+    "dash, gawk": ("dash", "gawk"),
+    "busybox": ("busybox sh", "busybox awk"),
+}
+
+
+@pytest.fixture(params=SHELLS.values(), ids=SHELLS, scope="module")
+def shell(request):
+    """Run commands after the supervisor's functions, as nodes get them, and return the output."""
+    sh, awk = request.param
+    if not all(shutil.which(each.split()[0]) for each in request.param):
+        pytest.skip(f"needs {sh} and {awk}")
+
+    def run(commands, stdin="", environment=(), **variables):
+        assignments = "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in variables.items())
+        script = f'awk() {{ {awk} "$@"; }}\n{FUNCTIONS}{assignments}{commands}'
+        result = subprocess.run(
+            [*sh.split(), "-c", script],
+            input=stdin.encode(),
+            env={
+                "PATH": os.environ["PATH"],
+                "CORE_MAX": "3",
+                "NODE_ID": "a",
+                "CLUSTER_PEERS": "a:a:1,b:b:1,c:c:1",
+                **dict(environment),
+            },
+            capture_output=True,
+            timeout=60,
+            check=False,
+        )
+        assert result.stderr == b""
+        return result.stdout.decode()
+
+    return run
