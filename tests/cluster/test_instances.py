@@ -140,16 +140,18 @@ def test_one_node_is_repaired_at_a_time_and_not_one_that_a_slice_depends_on(shel
 
 
 @pytest.mark.parametrize(
-    ("is_repair", "dropped_at", "waited"), [(True, 3, 3), (True, 99, 26), (False, 3, 25)]
+    ("is_repair", "dropped_at", "drained_at", "waited"),
+    [(True, 3, 0, 3), (True, 3, 9, 9), (True, 99, 0, 26), (False, 3, 0, 25)],
 )
 def test_a_repaired_node_starts_once_the_others_have_dropped_it(
-    shell, tmp_path, is_repair, dropped_at, waited
+    shell, tmp_path, is_repair, dropped_at, drained_at, waited
 ):
     functions = read_script("supervisor/start-node.sh").partition("terminate_node()")[0]
     functions = functions.replace("/tmp/", f"{tmp_path}/")  # noqa: S108
     commands = f"""{functions}
         is_live() {{ :; }}; pause() {{ clock=$((clock + $1)); }}
         read_status() {{ members=$1; [ "$clock" -ge {dropped_at} ] || members=a; }}
+        get() {{ [ "$clock" -lt {drained_at} ] && echo '{{"state": "ON_DUTY"}}'; }}
         wait_for_turn; echo "$clock"
         """
     if is_repair:

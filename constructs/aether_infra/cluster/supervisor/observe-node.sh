@@ -1,7 +1,7 @@
 # Observe the node as the others see it. Its own readiness means nothing after a network partition.
 #
-# Reads: API_NODE_ROUTES API_PROBE API_STATUS NODE_ID READINESS_PATH api connections known_routes leader led_peers
-#   live_peers members others position routes state
+# Reads: API_ACTIVE_STATE API_LIFECYCLE API_NODE_ROUTES API_PROBE API_STATUS NODE_ID READINESS_PATH api connections
+#   known_routes leader led_peers live_peers members others position routes state
 # Sets: api connections is_alive is_ready known_routes leader led_peers live_peers lost_routes members misses_connection
 #   routes
 
@@ -10,6 +10,9 @@ read_status() { # host
     leader=none members=''
     response=$(get "$1" "$API_STATUS") || return
     leader=$(printf %s "$response" | json_get leader) members=$(printf %s "$response" | json_get 'cluster nodes * id')
+}
+is_on_duty() { # host to query, node id
+    [ "$(get "$1" "$(route "$API_LIFECYCLE" "$2")" | json_get state)" = "$API_ACTIVE_STATE" ]
 }
 # Sets `live_peers`, `led_peers` (with a leader), `connections` (those of them that list this node) and
 # `misses_connection`. Two core nodes never reopen a lost connection, so the one later in the peer list restarts.

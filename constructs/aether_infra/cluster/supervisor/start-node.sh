@@ -4,8 +4,10 @@
 #   is_retiring java later later_count members restarts size
 # Sets: CORE_MAX NODE_ID java restarts
 
+# A node that returns while it is still ON_DUTY may never become active: see `relieve_dead_leader`.
 lists_this_node() { # host
-    read_status "$1" && has_line "$members" "$NODE_ID"
+    read_status "$1"
+    has_line "$members" "$NODE_ID" || is_on_duty "$1" "$NODE_ID"
 }
 wait_for_turn() {
     if [ "$is_core" = no ] || [ "$REJOIN_SECONDS" = 0 ]; then return; fi

@@ -9,9 +9,9 @@
 # /tmp/restart         says why the node must be restarted
 # /tmp/repair          exists if that restart must keep the container, which is faster
 #
-# Reads: API_ACTIVE_STATE API_CONFIG_OVERRIDES API_DIALECT API_DRAIN API_LIFECYCLE API_LOADED_SLICES CLUSTER_PEERS
-#   FAST_INTERVAL KILL_TIMEOUT LAG_TIMEOUT NODE_ID RECORD api has_joined inactive is_core is_ready is_unmanaged java
-#   leader live_peers locks members overrides state stuck_seconds
+# Reads: API_CONFIG_OVERRIDES API_DIALECT API_DRAIN API_LOADED_SLICES CLUSTER_PEERS FAST_INTERVAL KILL_TIMEOUT
+#   LAG_TIMEOUT NODE_ID RECORD api has_joined inactive is_core is_ready is_unmanaged java leader live_peers locks
+#   members overrides runs_all state stuck_seconds
 # Sets: api can_repair has_jars has_joined has_state inactive is_complete is_cut_off is_draining is_stuck is_unmanaged
 #   known_routes lost_routes restarts runs_all state state_seconds uptime
 
@@ -46,7 +46,7 @@ relieve_dead_leader() {
     [ -n "$API_DRAIN" ] && [ "$leader" = "$NODE_ID" ] || return
     for id in $(echo "$CLUSTER_PEERS" | tr , '\n' | cut -d : -f 1); do
         if has_line "$members" "$id"; then continue; fi
-        if [ "$(get 127.0.0.1 "$(route "$API_LIFECYCLE" "$id")" | json_get state)" = "$API_ACTIVE_STATE" ]; then
+        if is_on_duty 127.0.0.1 "$id"; then
             admin_request "$(route "$API_DRAIN" "$id")" --post-data '' >/dev/null
         fi
     done
@@ -74,7 +74,7 @@ act() { # the output of `decide`
     proceed) touch /tmp/joined ;;
     join)
         log "the node has joined its cluster"
-        has_joined=yes
+        has_joined=yes can_repair=$runs_all
         touch /tmp/joined-once /tmp/joined
         ;;
     fall-back)
