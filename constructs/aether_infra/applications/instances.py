@@ -30,7 +30,7 @@ def read_instances(api: ManagementApi) -> dict[str, dict[str, str]]:
     is_starting = any(STARTING.intersection(states.values()) for states in slices.values())
     activated = _read_activations(api) if is_starting else {}
     for artifact, states in slices.items():
-        # Unloading also causes that event, so a single one does not prove that a version can start.
+        # Unloading also records an activation, so a single one does not prove that a version can start.
         can_start = "ACTIVE" in states.values() or all(activated.get((artifact, node)) for node in states)
         for node, state in states.items():
             if artifact in inactive.get(node, ()):
