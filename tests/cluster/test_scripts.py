@@ -116,26 +116,40 @@ def test_a_compressed_supervisor_gets_its_arguments() -> None:
 def test_large_settings_have_at_least_the_room_that_they_had_in_0_6_0(release: Release) -> None:
     """On Fargate and Google Cloud, which limit the uncompressed size. The smaller supervisor took 30,721 bytes."""
     cluster = AetherCluster(name="shop", release=release)
-    command = machine.node_machine(cluster, image="node", environment={"TEXT": "a" * 150_000}).command
-    assert command == cluster.compressed_start_command
-    assert len(json.dumps(command)) < 30_721 - 1000  # the rest is for the host's scripts and our variables
+    node = machine.node_machine(cluster, image="node", environment={}, compresses_script=True)
+    files = {Path(each["path"]).name: each for each in machine.cloud_config_document(node)["write_files"]}
+    for command in (cluster.compressed_start_command, files["container.sh"]["content"]):
+        assert (
+            len(json.dumps(command)) < 30_721 - 1000
+        )  # the rest is for the host's scripts and our variables
+
+
+def install_vm(vm: machine.Machine, root: Path) -> None:
+    """Write a VM's files. Its engine runs the container's command with `sh`, and appends to the file `output`."""
+    (root / "engine").write_text(
+        '#!/bin/sh\n[ "$1" = run ] || exec echo 0\n'
+        f'while [ "$1" != node ]; do shift; done; shift; sh "$@" >>{root}/output'
+    )
+    (root / "engine").chmod(0o755)
+    for file in machine.cloud_config_document(vm)["write_files"]:
+        text = re.sub("/(etc|run)/aether", str(root), file["content"])
+        (root / Path(file["path"]).name).write_text(text.replace("ENGINE=docker", f"ENGINE={root}/engine"))
+
+
+def test_a_vm_decompresses_the_script_of_its_container(tmp_path: Path) -> None:
+    command = ["sh", "-c", """echo "$0"  '$HOME  *'\necho "$1\"""", "it", "a  b"]
+    vm = machine.Machine(image="node", environment={"JAVA_OPTS": ""}, command=command, compresses_script=True)
+    install_vm(vm, tmp_path)
+    subprocess.run(["sh", tmp_path / "machine.sh", "run"], timeout=60, check=True)
+    assert (tmp_path / "output").read_text() == "it $HOME  *\na  b\n"
+    assert "HOME" not in (tmp_path / "container.sh").read_text()
 
 
 def test_a_vm_runs_the_supervisor_from_a_secret_and_keeps_it(tmp_path: Path) -> None:
     script = 'printenv AETHER_SUPERVISOR\necho "$0" runs'
     (tmp_path / "secret").write_bytes(b64encode(gzip.compress(script.encode())))
-    (tmp_path / "engine").write_text(
-        '#!/bin/sh\n[ "$1" = run ] || exec echo 0\n'
-        f'while [ "$1" != node ]; do shift; done; shift; sh "$@" >>{tmp_path}/output'
-    )
-    (tmp_path / "engine").chmod(0o755)
     node = machine.Machine(image="node", environment={"JAVA_OPTS": ""}, command=["sh", "-c", script, "it"])
-    fetching = machine.fetch_supervisor(node, f"cat {tmp_path}/secret")
-    for file in machine.cloud_config_document(fetching)["write_files"]:
-        text = re.sub("/(etc|run)/aether", str(tmp_path), file["content"])
-        (tmp_path / Path(file["path"]).name).write_text(
-            text.replace("ENGINE=docker", f"ENGINE={tmp_path}/engine")
-        )
+    install_vm(machine.fetch_supervisor(node, f"cat {tmp_path}/secret"), tmp_path)
     for _ in range(2):
         subprocess.run(["sh", tmp_path / "machine.sh", "run"], timeout=60, check=True)
         (tmp_path / "secret").unlink(missing_ok=True)

@@ -41,7 +41,7 @@ class Room:
     literal: int
     """For the values in `aether.toml`."""
     referenced: int
-    """For one value in a team's stack that is unknown until apply. Linux limits a variable to 136 of these units."""
+    """For the values in a team's stack that are unknown until apply."""
     carrier: str
     """The argument that carries the values to a node: a resource type, and the path in it."""
     limit: int
@@ -61,7 +61,7 @@ ROOMS = [
     Room("digitalocean", "vm", "VmCluster", 39, 40, "digitalocean_droplet/user_data", 64 * 1024),
     # `Metadata` in the discovery document of Compute Engine.
     Room(
-        "gcp", "vm", "VmCluster", 235, 136, "google_compute_instance_template/metadata/user-data", 256 * 1024
+        "gcp", "vm", "VmCluster", 235, 237, "google_compute_instance_template/metadata/user-data", 256 * 1024
     ),
     # `LaunchInstanceDetails` in Oracle's SDK.
     Room("oracle", "vm", "VmCluster", 26, 14, "oci_core_instance/metadata/user_data", 32_000),

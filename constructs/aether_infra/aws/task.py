@@ -13,7 +13,7 @@ from aether_infra.aws.config import MAX_TASK_DEFINITION_BYTES
 from aether_infra.aws.identity import ServiceRole, Statement
 from aether_infra.aws.logs import Logs
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.terraform.strings import MAP_TOKEN, TOKEN
+from aether_infra.terraform.strings import contains_unknown
 from aether_infra.terraform.unknown_maps import expand_key_names, list_entries
 
 MAX_PLAIN_CONTAINER_BYTES: Final = MAX_TASK_DEFINITION_BYTES - 6 * 1024
@@ -69,15 +69,8 @@ def needs_compression(
         containers: the node's container with the plain supervisor, then its sidecars.
     """
     sidecars = [(each.get("environment"), each.get("command")) for each in containers[1:]]
-    values = [
-        cluster.variables,
-        cluster.settings,
-        cluster.java_options,
-        cluster.command,
-        [*secrets],
-        sidecars,
-    ]
-    text = json.dumps(values, default=str)
-    if TOKEN.search(text) or MAP_TOKEN.search(text):
+    if contains_unknown(
+        cluster.variables, cluster.settings, cluster.java_options, cluster.command, [*secrets], sidecars
+    ):
         return True
     return len(json.dumps(containers, separators=(",", ":"), default=str)) > MAX_PLAIN_CONTAINER_BYTES

@@ -18,13 +18,12 @@ from attrs import evolve, field, frozen
 from aether_infra.cluster.cluster import DATA_PATH, STOP_TIMEOUT_SECONDS, AetherCluster
 from aether_infra.cluster.scripts import read_script, strip_comments, strip_python_comments
 from aether_infra.cluster.secrets_script import PRINT_VARIABLE
+from aether_infra.cluster.supervisor import compress_word
 
 CONFIG_DIRECTORY: Final = "/etc/aether"
 """The directory for all files except the systemd units."""
 SERVICE: Final = "aether.service"
 UNIT_DIRECTORY: Final = "/etc/systemd/system"
-LARGE_ENVIRONMENT_BYTES: Final = 128 * 1024
-"""From this size on, the supervisor is compressed: Google Cloud allows 256 KiB of uncompressed user data."""
 _VARIABLE_ARGUMENTS: Final = """\
     load_environment
     for _option in {options}; do
@@ -55,6 +54,8 @@ class Machine:
     """Its environment variables. `HEAP_PLACEHOLDER` in `JAVA_OPTS` becomes three quarters of the VM's memory."""
     command: Sequence[str] = ()
     """Command of the container; default: that of the image."""
+    compresses_script: bool = False
+    """Whether the script of a command `sh -c SCRIPT …` is compressed, to make room. The VM decompresses it."""
     tcp_ports: Sequence[int] = ()
     """TCP ports to open in the host firewall, if the VM has one."""
     udp_ports: Sequence[int] = ()
@@ -97,10 +98,9 @@ def node_machine(
     `stop_timeout_seconds` does not include the drain. `settings` are other fields of `Machine`.
     """
     ports, drain_seconds = cluster.ports, cluster.health.drain_seconds
-    is_large = len(json.dumps(dict(environment))) > LARGE_ENVIRONMENT_BYTES
     return Machine(
         environment={**environment, "DRAIN_SECONDS": str(drain_seconds)},
-        command=cluster.compressed_start_command if is_large else cluster.start_command,
+        command=cluster.start_command,
         stop_timeout_seconds=stop_timeout_seconds + drain_seconds,
         tcp_ports=(ports.management, ports.application, ports.health, ports.cluster),
         udp_ports=(ports.cluster, ports.failure_detection),
@@ -232,11 +232,14 @@ def _container_script(machine: Machine) -> str:
     variables = join(f"--env={name}" for name in sorted(machine.environment))
     executable, *arguments = machine.command or ("",)
     entry_point = f"--entrypoint {quote(executable)} " if executable else ""
+    words = [quote(each) for each in arguments]
+    if machine.compresses_script:
+        words[1] = f'"{compress_word(arguments[1])}"'
     return (
         "start_container() (\n"
         f"{_VARIABLE_ARGUMENTS.format(options=variables)}"
         f"{_EXPORT_VARIABLES if PRINT_VARIABLE in machine.secrets_script else ''}"
-        f'    "$ENGINE" run "$@" {join(machine.engine_options)} {entry_point}"$IMAGE" {join(arguments)}\n'
+        f'    "$ENGINE" run "$@" {join(machine.engine_options)} {entry_point}"$IMAGE" {" ".join(words)}\n'
         ")\n"
     )
 

@@ -14,14 +14,17 @@ from cdktf_cdktf_provider_google.compute_instance_template import (
 )
 from constructs import Construct
 
+from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.machine import Machine, cloud_config
 from aether_infra.cluster.scripts import read_script, strip_comments
 from aether_infra.gcp.identity import CLOUD_PLATFORM
 from aether_infra.gcp.machine_types import disk_type, is_arm, supports_shielded_vm
 from aether_infra.gcp.registry import Registry
-from aether_infra.terraform.strings import escape_template
+from aether_infra.terraform.strings import contains_unknown, escape_template
 
 BOOT_DISK_GIB: Final = 20
+LARGE_ENVIRONMENT_BYTES: Final = 128 * 1024
+"""Half of the 256 KiB that Google Cloud allows for user data, which cannot be compressed as a whole."""
 METADATA: Final = {
     "block-project-ssh-keys": "true",
     "enable-oslogin": "true",
@@ -47,6 +50,13 @@ SPOT: Final[dict[str, Any]] = {
 }
 STANDARD: Final[dict[str, Any]] = {"provisioning_model": "STANDARD"}
 """Explicit, because the provider keeps the spot settings if the `scheduling` block is removed."""
+
+
+def needs_room(cluster: AetherCluster) -> bool:
+    """Whether the nodes' settings are large, or may be: a value that is unknown until apply can have any size."""
+    if contains_unknown(cluster.variables, cluster.settings, cluster.java_options):
+        return True
+    return len(json.dumps(cluster.environment(""))) > LARGE_ENVIRONMENT_BYTES
 
 
 def add_instance_template(

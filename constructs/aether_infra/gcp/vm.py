@@ -39,7 +39,7 @@ from aether_infra.gcp.autohealing import HEALTH_PORT, HEALTH_UNIT, health_files
 from aether_infra.gcp.backends import Backends, add_backends
 from aether_infra.gcp.cluster import GoogleCluster, find_load_balancer_problems, internal_network
 from aether_infra.gcp.config import DEFAULT_MACHINE_TYPE, DEFAULTS, MAX_ZONES, GcpConfig
-from aether_infra.gcp.instance_template import LOG_IN, SCRIPTS, add_instance_template
+from aether_infra.gcp.instance_template import LOG_IN, SCRIPTS, add_instance_template, needs_room
 from aether_infra.gcp.load_balancer import HEALTH_CHECK_CIDRS, AnyLoadBalancer, PassthroughLoadBalancer
 from aether_infra.gcp.machine_types import disk_type, memory_mib
 from aether_infra.gcp.network import AnyNetwork, ExistingNetwork, Network
@@ -242,6 +242,7 @@ class VmCluster(
             log_driver="gcplogs",
             files=health_files(self.cluster),
             units=[HEALTH_UNIT],
+            compresses_script=needs_room(self.cluster),
         )
 
     def _describe_backends(self) -> Backends:

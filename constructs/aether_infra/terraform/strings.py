@@ -29,6 +29,12 @@ SMALLEST_NUMBER: Final = -1e280
 """cdktf represents unknown numbers as floats below this value."""
 
 
+def contains_unknown(*values: object) -> bool:
+    """Whether any string in the values, or in their lists and dicts, is unknown until apply."""
+    text = json.dumps(values, default=str)
+    return bool(TOKEN.search(text) or MAP_TOKEN.search(text))
+
+
 def escape_template(text: str) -> str:
     """Escape a string, which may contain tokens, for use as a resource argument."""
     if TOKEN.search(text) and "${" in TOKEN.sub("{", text):

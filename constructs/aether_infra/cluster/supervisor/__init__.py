@@ -86,11 +86,14 @@ def render_supervisor(names: tuple[str, ...], dialect: Dialect = ALPHA) -> str:
 
 @cache
 def compress_supervisor(script: str) -> str:
-    """A script that unpacks and runs the supervisor, at less than half its size. It needs `base64` and `gzip`."""
+    """A script that unpacks and runs the supervisor, at less than half its size."""
+    return f'_script={compress_word(script)} && eval "$_script"'
+
+
+def compress_word(text: str) -> str:
+    """A command substitution that expands to a text. It needs `base64` and `gzip`."""
     stream = io.BytesIO()
-    with gzip.GzipFile(
-        fileobj=stream, mode="wb", mtime=0
-    ) as file:  # its header does not depend on the platform
-        file.write(script.encode())
-    data = b64encode(stream.getvalue())
-    return f'_script=$(echo {data.decode()} | base64 -d | gzip -d) && eval "$_script"'
+    # Unlike that of `gzip.compress`, this header does not depend on the platform.
+    with gzip.GzipFile(fileobj=stream, mode="wb", mtime=0) as file:
+        file.write(text.encode())
+    return f"$(echo {b64encode(stream.getvalue()).decode()} | base64 -d | gzip -d)"
