@@ -99,10 +99,12 @@ def replace_stacks(directory: Path, clouds: Collection[str]) -> Iterator[Path]:
 
 
 def _replace(directory: Path, new: Path, clouds: Collection[str]) -> None:
-    manifest, old = _read_manifest(new), _read_manifest(directory)["stacks"]
+    manifest = _read_manifest(new)
+    old = _read_manifest(directory)["stacks"]
     kept = {name: stack for name, stack in old.items() if find_cloud(name) not in clouds}
     for name in (old.keys() | manifest["stacks"]) - kept.keys():
-        source, target = new / "stacks" / name, directory / "stacks" / name
+        source = new / "stacks" / name
+        target = directory / "stacks" / name
         target.mkdir(parents=True, exist_ok=True)
         for part in SYNTHESIZED:
             if (target / part).is_dir():

@@ -69,7 +69,8 @@ def load_configs(paths: Iterable[Path]) -> list[AetherConfig]:
     Raises:
         FleetError: files are invalid or conflict with each other. The error lists every problem of every file.
     """
-    configs, errors = [], []
+    configs = []
+    errors = []
     for path in paths:
         try:
             configs.append(load_config(path))

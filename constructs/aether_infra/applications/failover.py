@@ -26,7 +26,7 @@ NODE_FAILURES: Final = (0, HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABL
 """No response, or that of a load balancer whose target has died."""
 
 
-class UnreachableError(CommandError):
+class NoCoreNodeError(CommandError):
     """No core node has responded for a long time."""
 
 
@@ -63,7 +63,7 @@ class FailoverApi(ManagementApi):
 
         Raises:
             ApiError: the node rejects it, or the deadline has passed.
-            UnreachableError: no node responds.
+            NoCoreNodeError: no node responds.
         """
         seconds = _first_timeout(method, path)
         while True:
@@ -94,7 +94,7 @@ class FailoverApi(ManagementApi):
                 endpoint.url = url
                 break
         if time.monotonic() - endpoint.failing_since > UNREACHABLE_SECONDS:
-            raise UnreachableError(f"no core node is available: {error}")
+            raise NoCoreNodeError(f"no core node is available: {error}")
 
     def _responds(self, url: str) -> bool:
         try:

@@ -25,6 +25,7 @@ from aether_infra.config.problems import show
 from aether_infra.config.syntax import parse, read_text
 from aether_infra.errors import ConfigError, Problem
 
+EXAMPLE_ARTIFACT: Final = "com.example:shop:1.0.0"
 ARTIFACT: Final = re.compile(
     r"(?P<group>[a-z][a-z0-9_-]*(?:\.[a-z][a-z0-9_-]*)+)"
     r":(?P<name>[a-z0-9]+(?:-[a-z0-9]+)*)"
@@ -336,20 +337,27 @@ def _parse_blueprint(files: Mapping[str, bytes]) -> Blueprint:
 
 
 def _check_blueprint(id_: Any, slices: Any) -> Iterator[Problem]:
-    example = "com.example:shop:1.0.0"
-    if not isinstance(id_, str) or not ARTIFACT.fullmatch(id_):
-        yield Problem("", f"id must be like {example}, got {show(id_)}" if id_ else f'needs id = "{example}"')
+    if not id_:
+        yield Problem("", f'needs id = "{EXAMPLE_ARTIFACT}"')
+    elif not _is_artifact(id_):
+        yield Problem("", f"id must be like {EXAMPLE_ARTIFACT}, got {show(id_)}")
     if not isinstance(slices, list) or not slices or not all(isinstance(each, dict) for each in slices):
         yield Problem("", "needs at least one table [[slices]]")
         return
-    for number, each in enumerate(slices, 1):
-        artifact = each.get("artifact")
-        instances = each.get("instances", 1)
-        if not isinstance(artifact, str) or not ARTIFACT.fullmatch(artifact):
-            yield Problem("", f"artifact of slice {number} must be like {example}, got {show(artifact)}")
-        elif artifact == id_:
-            yield Problem(
-                "", f"id is also the name of a slice: {artifact}", "give the blueprint a different id"
-            )
-        if not isinstance(instances, int) or isinstance(instances, bool) or instances < 1:
-            yield Problem("", f"instances of slice {number} must be at least 1, got {show(instances)}")
+    for number, table in enumerate(slices, 1):
+        yield from _check_slice_table(table, number, id_)
+
+
+def _check_slice_table(table: Mapping[str, object], number: int, blueprint_id: object) -> Iterator[Problem]:
+    artifact = table.get("artifact")
+    if not _is_artifact(artifact):
+        yield Problem("", f"artifact of slice {number} must be like {EXAMPLE_ARTIFACT}, got {show(artifact)}")
+    elif artifact == blueprint_id:
+        yield Problem("", f"id is also the name of a slice: {artifact}", "give the blueprint a different id")
+    instances = table.get("instances", 1)
+    if not isinstance(instances, int) or isinstance(instances, bool) or instances < 1:
+        yield Problem("", f"instances of slice {number} must be at least 1, got {show(instances)}")
+
+
+def _is_artifact(value: object) -> bool:
+    return isinstance(value, str) and bool(ARTIFACT.fullmatch(value))

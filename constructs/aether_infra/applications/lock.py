@@ -16,7 +16,7 @@ from contextlib import suppress
 from typing import Final, Self
 
 from aether_infra.applications.desired import SharedState, delete_key, write_key
-from aether_infra.applications.failover import FailoverApi, UnreachableError
+from aether_infra.applications.failover import FailoverApi, NoCoreNodeError
 from aether_infra.errors import CommandError
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ApiError, ManagementApi
@@ -63,7 +63,7 @@ class ApplicationLock:
     def __exit__(self, *_: object) -> None:
         self._released.set()
         self._renewal.join(RELEASE_SECONDS)
-        with suppress(ApiError, UnreachableError):  # it expires
+        with suppress(ApiError, NoCoreNodeError):  # it expires
             delete_key(self._api.within(RELEASE_SECONDS), self._key)
 
     def drain_workers(self) -> None:

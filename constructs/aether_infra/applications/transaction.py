@@ -14,7 +14,7 @@ from typing import Final
 from aether_infra.applications import observed, package, responses
 from aether_infra.applications.attempt import Step
 from aether_infra.applications.desired import Record, SharedState, Version
-from aether_infra.applications.failover import FailoverApi, UnreachableError, find_peers
+from aether_infra.applications.failover import FailoverApi, NoCoreNodeError, find_peers
 from aether_infra.applications.jars import Blueprint, Slice, base_of
 from aether_infra.applications.ledger import Ledger
 from aether_infra.applications.lock import ApplicationLock, LockLostError
@@ -114,7 +114,7 @@ class Transaction:
         self._ledger.mark_unapplied()
         try:
             self._ledger.commit(self.record.replace(name, None, None))
-        except (LockLostError, UnreachableError):
+        except (LockLostError, NoCoreNodeError):
             raise
         except AetherInfraError:
             self._session.extend_deadline()
@@ -139,7 +139,7 @@ class Transaction:
             package.upload(self._api, new)
             switch(undo)
             self._ledger.commit(self.record.replace(name, new.version, previous))
-        except (LockLostError, UnreachableError) as error:
+        except (LockLostError, NoCoreNodeError) as error:
             raise CommandError(f"{error}\n{HANDED_OVER}") from None
         except AetherInfraError as error:
             raise CommandError(f"{error}\n{self._undo(old, new, undo)}") from None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import IPv4Network
 from typing import ClassVar, Final, Literal, TypeAlias
 
@@ -422,21 +422,24 @@ class AwsConfig(CloudSection):
     def _check_zones(self) -> Iterator[Problem]:
         if self.vpc_id:
             return
+        if isinstance(self.availability_zones, int):
+            yield from self._check_zone_count(self.availability_zones)
+        else:
+            yield from self._check_zone_names(self.availability_zones)
+
+    def _check_zone_count(self, count: int) -> Iterator[Problem]:
+        known = self.usable_zones
+        if not known:
+            # Credentials work in one partition only, so a region of another one is no useful suggestion.
+            yield self.unknown_region(each for each in REGIONS if partition(each) == partition(self.region))
+        elif not MIN_ZONES <= count <= len(known):
+            message = f"must be from {MIN_ZONES} to {len(known)} in {self.region}, got {count}"
+            hint = "a load balancer requires two zones" if count < MIN_ZONES else ""
+            yield Problem("cloud.aws.availability_zones", message, hint)
+
+    def _check_zone_names(self, zones: Sequence[str]) -> Iterator[Problem]:
         path = "cloud.aws.availability_zones"
         known = self.usable_zones
-        zones = self.availability_zones
-        if isinstance(zones, int):
-            if not known:
-                # Credentials work in one partition only, so a region of another one is no useful suggestion.
-                yield self.unknown_region(
-                    each for each in REGIONS if partition(each) == partition(self.region)
-                )
-            elif not MIN_ZONES <= zones <= len(known):
-                message = f"must be from {MIN_ZONES} to {len(known)} in {self.region}, got {zones}"
-                yield Problem(
-                    path, message, "a load balancer requires two zones" if zones < MIN_ZONES else ""
-                )
-            return
         ids = [zone for zone in zones if re.fullmatch(ZONE_ID_PATTERN, zone)]
         if ids and len(ids) < len(zones):
             hint = "zone names map to different zones in each account"
@@ -545,8 +548,8 @@ class AwsConfig(CloudSection):
             "cloud.manager.allowed_cidrs": len(self.config.cloud.manager.allowed_cidrs),
         }.items():
             if count > maximum:
-                private = " private" * path.endswith("authorized_cidrs")
-                yield Problem(path, f"must contain at most {maximum}{private} ranges on AWS, got {count}")
+                ranges = "private ranges" if path.endswith("authorized_cidrs") else "ranges"
+                yield Problem(path, f"must contain at most {maximum} {ranges} on AWS, got {count}")
 
     @rule
     def _check_without_nat(self) -> Iterator[Problem]:

@@ -77,7 +77,8 @@ class AwsStack(InfrastructureStack[AwsConfig]):
 
     def _add_egress(self) -> None:
         """Allow egress to other networks. The VPC's own range already has a rule, and AWS rejects duplicates."""
-        vpc_cidr, group = self.network.cidr, self.nodes.access.security_group
+        vpc_cidr = self.network.cidr
+        group = self.nodes.access.security_group
         for cidr in self.section.egress_cidrs:
             if Token.is_unresolved(vpc_cidr):
                 count = Token.as_number(f'${{{vpc_cidr} == "{cidr}" ? 0 : 1}}')
@@ -117,7 +118,8 @@ class AwsStack(InfrastructureStack[AwsConfig]):
         }
 
     def _add_network(self) -> constructs.Network | constructs.ExistingNetwork:
-        aws, name = self.section, self.cluster.name
+        aws = self.section
+        name = self.cluster.name
         if aws.vpc_id:
             return constructs.ExistingNetwork(
                 self,
@@ -138,11 +140,13 @@ class AwsStack(InfrastructureStack[AwsConfig]):
         )
 
     def _add_logs(self, id_: str, name: str) -> constructs.Logs:
-        retention_days, kms_key_arn = self.config.cloud.log_retention_days, self.section.kms_key_arn
+        retention_days = self.config.cloud.log_retention_days
+        kms_key_arn = self.section.kms_key_arn
         return constructs.Logs(self, id_, name=name, retention_days=retention_days, kms_key_arn=kms_key_arn)
 
     def _add_load_balancer(self) -> constructs.LoadBalancer:
-        aws, cloud = self.section, self.config.cloud
+        aws = self.section
+        cloud = self.config.cloud
         return constructs.LoadBalancer(
             self,
             "load-balancer",
@@ -160,7 +164,9 @@ class AwsStack(InfrastructureStack[AwsConfig]):
         )
 
     def _add_nodes(self) -> constructs.FargateCluster | constructs.Ec2Cluster | constructs.EksCluster:
-        aws, cloud, name = self.section, self.config.cloud, self.cluster.name
+        aws = self.section
+        cloud = self.config.cloud
+        name = self.cluster.name
         shared = _SharedArguments(
             cluster=self.cluster,
             image=cloud.image or f"{self.registry.url}:latest",

@@ -26,7 +26,10 @@ class AzureStack(InfrastructureStack[AzureConfig]):
 
     def __init__(self, scope: Construct, id_: str, config: AetherConfig) -> None:
         super().__init__(scope, id_, config, AzureConfig)
-        azure, cloud, name, zonal = self.section, config.cloud, self.cluster.name, bool(self.section.zones)
+        azure = self.section
+        cloud = config.cloud
+        name = self.cluster.name
+        zonal = bool(self.section.zones)
         self._provider_for = partial(add_provider, self, azure.subscription_id, protect=cloud.protect)
         self._provider_for()
         self.resource_group = group = ResourceGroup(
@@ -99,7 +102,9 @@ class AzureStack(InfrastructureStack[AzureConfig]):
         return runtime
 
     def _add_addresses(self) -> None:
-        azure, cloud, group = self.section, self.config.cloud, self.resource_group
+        azure = self.section
+        cloud = self.config.cloud
+        group = self.resource_group
         if self._domain_name:
             self.domain = constructs.Domain(
                 self,
@@ -184,7 +189,8 @@ class AzureStack(InfrastructureStack[AzureConfig]):
         )
 
     def _add_manager(self, shared: ManagerArguments) -> Mapping[str, object]:
-        settings, domain = self.config.cloud.manager, self.domain
+        settings = self.config.cloud.manager
+        domain = self.domain
         manager = constructs.Manager(
             self,
             "manager",

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import click
 
+from aether_infra.cli.bundled import suggest_application
 from aether_infra.cli.diff import print_review
 from aether_infra.cli.options import (
     cloud_option,
@@ -84,8 +85,7 @@ def command(
         names = synthesize(configs, output_directory(), {each.cloud for each in sections})
         for section in sections:
             config = AetherConfig.of(section)
-            for warning in (*config.warnings, *config.expiry_warnings(today)):
-                report(f"warning: {config.source}: {warning}")
+            print_warnings(config, today)
             prefix = f"{config.cluster.name}-{section.cloud}" if len(configs) > 1 else section.cloud
             own = [each for each in names if each.removesuffix("-workload") == prefix]
             with open_target(section, own, destroying=False, plan_only=plan_only) as target:
@@ -101,6 +101,12 @@ def command(
                 if not plan_only:
                     deployment.apply(plans)
                     print_outcome(section)
+
+
+def print_warnings(config: AetherConfig, today: date) -> None:
+    """Print the warnings that `validate` prints."""
+    for warning in (*config.warnings, *config.expiry_warnings(today)):
+        report(f"warning: {config.source}: {warning}")
 
 
 def show_plan(stack: TerraformStack, review: Review, *, full: bool) -> None:
@@ -119,10 +125,5 @@ def print_outcome(section: CloudSection) -> None:
         echo(f"Application URL: {url}")
         if cluster.is_internal:
             echo("Only pods can reach that URL. `aether-infra tunnel` forwards it to this computer.")
-    demo = sorted(Path(section.config.source).parent.glob("demo/*.jar"))
-    files = (
-        [str(demo[-1]), str(demo[-1].with_name("blueprint.toml"))]
-        if demo
-        else ["SLICE.jar", "blueprint.toml"]
-    )
-    echo(f"Next: {shlex.join(['aether-infra', 'app', 'deploy', *section_options(section), *files])}")
+    command = shlex.join(["aether-infra", "app", "deploy", *section_options(section)])
+    echo(f"Next: {command} {suggest_application(Path(section.config.source).parent)}")

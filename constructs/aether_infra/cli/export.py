@@ -49,7 +49,8 @@ def command(files: tuple[str, ...], cloud: str | None, output: Path | None) -> N
 
 def create_files(section: CloudSection, directory_name: str) -> dict[str, bytes]:
     """Return the contents of a module's files, by path."""
-    other, variables = deepcopy(section), Variables(protect=section.config.cloud.protect)
+    other = deepcopy(section)
+    variables = Variables(protect=section.config.cloud.protect)
     variables.replace_values(other)
     stacks = synthesize(section)
     files: dict[str, bytes] = {}

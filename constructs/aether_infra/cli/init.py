@@ -98,7 +98,8 @@ def command(
         if not ask:
             raise click.UsageError(f"--cloud is missing: {', '.join(CLOUDS)}")
         cloud = str(click.prompt("Cloud", type=CLOUD_NAME, default="aws"))
-    class_, preflight = SECTIONS[cloud](), CLOUDS[cloud].load_class("preflight")
+    class_ = SECTIONS[cloud]()
+    preflight = CLOUDS[cloud].load_class("preflight")
     settings += tuple(read_options(others, cloud))
     given = dict(parse_setting(setting, cloud) for setting in settings)
     paths = short_names(cloud) | {"region": f"cloud.{cloud}.{preflight.region_key}"}
@@ -107,20 +108,35 @@ def command(
     given.setdefault("cloud.image", DEFAULT_IMAGE)  # the new registry is empty
     compute = given.get(f"cloud.{cloud}.compute", keys_of(class_)["compute"].default)
     given = choose_access(class_, preflight, str(compute), given, admin_cidr, ask=ask) | given
-    given |= {path: value for path, value in trial_settings(given).items() if path not in given}
+    config = build_config(cloud, given)
+    write_files(output, config, demo_files)
+    print_next_steps(output, config, cloud)
+
+
+def build_config(cloud: str, given: Mapping[str, Any]) -> AetherConfig:
+    """Validate the answers, which are keyed by path."""
     tables: dict[str, Any] = {"cloud": {cloud: {}}}
+    defaults = {path: value for path, value in trial_settings(given).items() if path not in given}
     try:
-        for path, value in given.items():
+        for path, value in {**given, **defaults}.items():
             set_value(tables, path, value)
     except TypeError as error:
         raise click.BadParameter(str(error), param_hint="--set") from None
-    config = load_config_text(tomli_w.dumps(tables), source="your answers")
+    return load_config_text(tomli_w.dumps(tables), source="your answers")
+
+
+def write_files(output: Path, config: AetherConfig, demo_files: Mapping[Path, bytes]) -> None:
+    """Write the configuration, and the project's other files beside it."""
     output.write_text(starter_file(config), "utf-8")
     write_project(output.parent / "cdktf.json")
-    write_gitignore(output.parent / ".gitignore", [*IGNORED, DEMO_BUILD] if demo else IGNORED)
+    write_gitignore(output.parent / ".gitignore", [*IGNORED, DEMO_BUILD] if demo_files else IGNORED)
     for demo_file, content in demo_files.items():
         demo_file.parent.mkdir(parents=True, exist_ok=True)
         demo_file.write_bytes(content)
+
+
+def print_next_steps(output: Path, config: AetherConfig, cloud: str) -> None:
+    """Print the new configuration's warnings, and the commands that follow."""
     for warning in config.warnings:
         report(f"warning: {warning}")
     if fix := load_preflight(config.section(cloud)).check_route().fix:
@@ -139,7 +155,8 @@ def choose_access(
     ask: bool,
 ) -> dict[str, Any]:
     """Return the settings that give the CLI a route to the new cluster."""
-    table, required = f"cloud.{class_.cloud}", preflight.access_keys.get(compute, ())
+    table = f"cloud.{class_.cloud}"
+    required = preflight.access_keys.get(compute, ())
     keys = {name: key for name, key in keys_of(class_).items() if key.applies_to(compute)}
     settings: dict[str, Any] = {name: True for name in required if isinstance(keys[name].default, bool)}
     name = "authorized_cidrs" if "authorized_cidrs" in keys else "management_cidrs"
@@ -207,7 +224,8 @@ def ask_questions(
     class_: type[CloudSection], preflight: type[Preflight[Any]], given: Mapping[str, Any], *, ask: bool
 ) -> dict[str, Any]:
     """Fill in the values that no option provides, from prompts or environment variables."""
-    answers, missing = {}, []
+    answers = {}
+    missing = []
     for path, key, docs in list_questions(class_, preflight.region_key):
         default = next(filter(None, map(os.environ.get, preflight.default_variables.get(key.name, ()))), None)
         if path in given:
@@ -243,7 +261,9 @@ def check_answer(answer: str, key: Key) -> str:
 
 def read_options(words: Sequence[str], cloud: str) -> Iterator[str]:
     """Convert options that are named after keys to `KEY=VALUE`. A boolean key needs no value."""
-    left, paths, context = list(words), short_names(cloud), click.get_current_context()
+    left = list(words)
+    paths = short_names(cloud)
+    context = click.get_current_context()
     while left:
         option, equals, value = left.pop(0).partition("=")
         name = option.removeprefix("--").replace("-", "_")
@@ -256,8 +276,9 @@ def read_options(words: Sequence[str], cloud: str) -> Iterator[str]:
         if not equals and (not left or left[0].startswith("--")):
             if not check.accepts(True):  # noqa: FBT003 - a TOML value
                 raise click.BadOptionUsage(option, f"Option '{option}' requires an argument.", context)
-            value, equals = "true", "="
-        yield f"{name}={value if equals else left.pop(0)}"
+            yield f"{name}=true"
+        else:
+            yield f"{name}={value if equals else left.pop(0)}"
 
 
 def short_names(cloud: str) -> dict[str, str]:

@@ -82,6 +82,15 @@ def load_files(files: Sequence[str], cloud: str | None = None) -> list[AetherCon
         FleetError: a file is invalid. The error lists every problem in every file.
         click.UsageError: there is no file, or no file configures this cloud.
     """
+    configs = load_configs(dict.fromkeys(_find_files(files)))
+    clouds = dict.fromkeys(name for config in configs for name in config.clouds)
+    if cloud and cloud not in clouds:
+        message = f"there is no [cloud.{cloud}], only {', '.join(clouds)}"
+        raise click.BadParameter(message, param_hint="--cloud")
+    return configs
+
+
+def _find_files(files: Sequence[str]) -> list[Path]:
     patterns: Sequence[str | None] = files or [os.environ.get("AETHER_CONFIG")]
     if not any(patterns) and (above := find_parent_config()):
         report(f"note: using {above}")
@@ -93,12 +102,7 @@ def load_files(files: Sequence[str], cloud: str | None = None) -> list[AetherCon
         if not SAMPLE.exists():
             raise click.UsageError("there is no aether.toml here. Pass a file, or run aether-infra init")
         report(f"note: there is no aether.toml here, so {SAMPLE} is used")
-    configs = load_configs(dict.fromkeys(found))
-    clouds = dict.fromkeys(name for config in configs for name in config.clouds)
-    if cloud and cloud not in clouds:
-        message = f"there is no [cloud.{cloud}], only {', '.join(clouds)}"
-        raise click.BadParameter(message, param_hint="--cloud")
-    return configs
+    return found
 
 
 def enter_project(configs: Sequence[AetherConfig]) -> None:

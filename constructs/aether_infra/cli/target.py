@@ -53,7 +53,8 @@ class Target:
         if self.stack or (not self._has_config and find_team_stacks()):
             return read_team_cluster(self.stack, self.cluster)
         section = load_one(self.files, self.cloud)
-        source, name = section.config.source, section.config.cluster.name
+        source = section.config.source
+        name = section.config.cluster.name
         if self.cluster not in {None, name}:
             message = f"{source} describes {name}. For your own stack, add --stack"
             raise click.BadParameter(message, param_hint="--cluster")

@@ -42,7 +42,9 @@ class Permission(IntEnum):
     """Manage core nodes, DNS records and applications."""
 
 
-OPERATOR_NAME, SERVICE_NAME, CLIENT_NAME = "operator", "aether-infra", "client"
+OPERATOR_NAME = "operator"
+SERVICE_NAME = "aether-infra"
+CLIENT_NAME = "client"
 ROLES: Final = {
     OPERATOR_NAME: Permission.ADMIN,  # for the people who run the cluster
     SERVICE_NAME: Permission.OPERATOR,  # for health checks and the runtime manager

@@ -97,7 +97,8 @@ def node_machine(
 
     `stop_timeout_seconds` does not include the drain. `settings` are other fields of `Machine`.
     """
-    ports, drain_seconds = cluster.ports, cluster.health.drain_seconds
+    ports = cluster.ports
+    drain_seconds = cluster.health.drain_seconds
     return Machine(
         environment={**environment, "DRAIN_SECONDS": str(drain_seconds)},
         command=cluster.start_command,

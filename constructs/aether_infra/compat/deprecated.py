@@ -28,7 +28,8 @@ def warn_deprecated(name: str, advice: str) -> None:
     """Issue a `DeprecationWarning` that points at the user's code. Python hides one that points at a library."""
     frame, level = sys._getframe(), 1  # noqa: SLF001
     while frame.f_back and frame.f_globals.get("__name__", "").startswith(("aether_infra.", "jsii.")):
-        frame, level = frame.f_back, level + 1
+        frame = frame.f_back
+        level += 1
     warnings.warn(f"{name} is deprecated: {advice}", DeprecationWarning, stacklevel=level)
 
 

@@ -41,7 +41,8 @@ def find_warnings(facts: ClusterFacts) -> Iterator[Problem]:
 
 @warning
 def _warn_of_image(facts: ClusterFacts) -> Iterator[Problem]:
-    image, release = facts.image, facts.cluster.release
+    image = facts.image
+    release = facts.cluster.release
     yield from warn_of_mutable_tag("cloud.image", image)
     if moving := MOVING_TAG.search(image):
         tag = moving[1] or "latest"
@@ -82,7 +83,8 @@ def _warn_of_preview(facts: ClusterFacts) -> Iterator[Problem]:
 
 @warning
 def _warn_of_open_applications(facts: ClusterFacts) -> Iterator[Problem]:
-    settings, strict = facts.cluster.settings, facts.cluster.release.strict_settings
+    settings = facts.cluster.settings
+    strict = facts.cluster.release.strict_settings
     mode = read_mode(settings, APPLICATION_MODE)
     also = "" if strict and read_mode(settings, MANAGEMENT_MODE) else " and the management API"
     if mode == "variable":
@@ -102,7 +104,8 @@ def _warn_of_open_applications(facts: ClusterFacts) -> Iterator[Problem]:
 
 @warning
 def _warn_of_open_management(facts: ClusterFacts) -> Iterator[Problem]:
-    settings, release = facts.cluster.settings, facts.cluster.release
+    settings = facts.cluster.settings
+    release = facts.cluster.release
     mode = read_mode(settings, MANAGEMENT_MODE)
     if read_setting(settings, MANAGEMENT_MODE) is not None and not release.strict_settings:
         yield Problem(MANAGEMENT_MODE, f"has no effect with Aether {release.name}", "remove it")

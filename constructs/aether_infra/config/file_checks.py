@@ -29,7 +29,8 @@ EXAMPLE: Final = re.compile(
 
 @rule
 def _check_ports(config: AetherConfig) -> Iterator[Problem]:
-    ports, application = config.cluster.ports, config.app_http.port
+    ports = config.cluster.ports
+    application = config.app_http.port
     nodes = max((section.core_nodes for section in config.sections.values()), default=0)
     if abs(ports.management - ports.cluster) < nodes:
         message = f"must differ from cluster.ports.cluster ({ports.cluster}) by at least {nodes}"
@@ -93,7 +94,8 @@ def _warn_of_missing_organization(config: AetherConfig) -> Iterator[Problem]:
 @warning
 def _warn_of_http_addresses(config: AetherConfig) -> Iterator[Problem]:
     settings = config.cloud.state.settings
-    address, lock = str(settings.get("address")), str(settings.get("lock_address", ""))
+    address = str(settings.get("address"))
+    lock = str(settings.get("lock_address", ""))
     if address.endswith("/") or (lock and not lock.startswith(address)):
         for stack, _ in _find_suffixed_addresses(config):
             message = f"gets the suffix -{stack} for that stack, and the server may not support this"

@@ -23,7 +23,8 @@ def check_fleet(configs: Sequence[AetherConfig]) -> list[ConfigError]:
 
 
 def _conflicts(config: AetherConfig, other: AetherConfig) -> Iterator[Problem]:
-    clouds, same_name = set(config.clouds) & set(other.clouds), config.cluster.name == other.cluster.name
+    clouds = set(config.clouds) & set(other.clouds)
+    same_name = config.cluster.name == other.cluster.name
     if not (clouds and same_name) and state_locations(config) & state_locations(other):
         message = f"is shared with {other.source}, so deploying one file would destroy the other's cluster"
         yield Problem("cloud.state", message, "use a different key, path, prefix or workspace")

@@ -34,7 +34,9 @@ NOT_ALLOWED: Final = re.compile(r"-jar|-m|--module(?:=.*)?|-{1,2}(?:help|version
 def split_options(text: str) -> list[str]:
     """Split a string into options. Single and double quotes preserve spaces, and backslashes are literal."""
     lexer = shlex.shlex(text, posix=True)
-    lexer.whitespace_split, lexer.commenters, lexer.escape = True, "", ""
+    lexer.whitespace_split = True
+    lexer.commenters = ""
+    lexer.escape = ""
     return list(lexer)
 
 

@@ -30,7 +30,8 @@ def json_schema(clouds: Mapping[str, type[CloudSection]]) -> dict[str, Any]:
 
 
 def _table(class_: type[Table]) -> dict[str, Any]:
-    keys, docs = keys_of(class_), docs_of(class_)
+    keys = keys_of(class_)
+    docs = docs_of(class_)
     schema: dict[str, Any] = {
         "type": "object",
         "description": description(class_),
@@ -40,15 +41,20 @@ def _table(class_: type[Table]) -> dict[str, Any]:
         "required": [key.name for key in keys.values() if key.default is REQUIRED],
     }
     if issubclass(class_, CloudSection):
-        compute = keys["compute"]
-        for compute_type in compute.check.choices:
-            unused = [key.name for key in keys.values() if not key.applies_to(compute_type)]
-            condition: dict[str, Any] = {"properties": {"compute": {"const": compute_type}}}
-            if compute_type != compute.default:
-                condition["required"] = ["compute"]
-            forbidden = {name: False for name in unused if name not in class_.ignored_if_unused}
-            schema.setdefault("allOf", []).append({"if": condition, "then": {"properties": forbidden}})
+        for compute_type in keys["compute"].check.choices:
+            schema.setdefault("allOf", []).append(_forbid_unused_keys(class_, compute_type))
     return schema
+
+
+def _forbid_unused_keys(class_: type[CloudSection], compute_type: object) -> dict[str, Any]:
+    """The rule that rejects the keys of a cloud's other compute types."""
+    keys = keys_of(class_)
+    condition: dict[str, Any] = {"properties": {"compute": {"const": compute_type}}}
+    if compute_type != keys["compute"].default:
+        condition["required"] = ["compute"]
+    unused = [key.name for key in keys.values() if not key.applies_to(compute_type)]
+    forbidden = {name: False for name in unused if name not in class_.ignored_if_unused}
+    return {"if": condition, "then": {"properties": forbidden}}
 
 
 def _key(key: Key, docs: Mapping[str, str]) -> dict[str, Any]:

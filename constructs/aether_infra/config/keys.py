@@ -152,7 +152,8 @@ def _describe(field: attrs.Attribute[Any], type_: Any) -> Key | None:
     if not field.metadata and (table is None or field.default is not attrs.NOTHING):
         return None
     declared = dict(field.metadata) | ({"default": None} if table else {})
-    name, check = declared.pop("name", "") or field.name, declared.pop("check", None) or _check_of_type(type_)
+    name = declared.pop("name", "") or field.name
+    check = declared.pop("check", None) or _check_of_type(type_)
     return Key(name=name, attribute=field.name, check=check, table=table, **declared)
 
 

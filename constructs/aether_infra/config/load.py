@@ -77,13 +77,7 @@ class _Loader:
 
     def load(self, tables: dict[str, Any]) -> AetherConfig:
         raw_tables = deepcopy(tables)
-        cloud = tables.get("cloud")
-        if cloud is None:
-            similar = [f"is [{name}] a typo?" for name in tables if suggest(name, ["cloud"])]
-            hint = similar[0] if similar else "add a table such as [cloud.aws]"
-            raise ConfigError([Problem("cloud", "is missing", hint)])
-        if not self.is_table(cloud, "cloud"):
-            raise ConfigError(self.problems)
+        cloud = self.require_cloud(tables)
         cloud_tables = {name: cloud.pop(name) for name in self.section_classes if name in cloud}
         self.cloud_classes = {f"cloud.{name}": self.section_classes[name]() for name in cloud_tables}
         config: AetherConfig = self.read(AetherConfig, tables, "")
@@ -106,9 +100,20 @@ class _Loader:
             set_attribute(config, "warnings", tuple(sorted(set(map(self.redact, warnings)))))
         return config
 
+    def require_cloud(self, tables: Mapping[str, Any]) -> Any:
+        """Return the table `[cloud]`. Without it, nothing else can be checked."""
+        if "cloud" not in tables:
+            similar = [f"is [{name}] a typo?" for name in tables if suggest(name, ["cloud"])]
+            hint = similar[0] if similar else "add a table such as [cloud.aws]"
+            raise ConfigError([Problem("cloud", "is missing", hint)])
+        if not self.is_table(tables["cloud"], "cloud"):
+            raise ConfigError(self.problems)
+        return tables["cloud"]
+
     def read(self, class_: type[Table], raw: dict[str, Any], path: str) -> Any:
         """Create the object for a table, and resolve `${env:NAME}` in `raw` in place."""
-        result, keys = class_.__new__(class_), keys_of(class_)
+        result = class_.__new__(class_)
+        keys = keys_of(class_)
         others = [name for name in raw if name not in keys]
         if class_.other_keys:
             values = {name: self.interpolate(raw[name], join_path(path, name)) for name in others}
@@ -116,25 +121,31 @@ class _Loader:
         else:
             self.check_unknown(class_, others, path)
         for key in keys.values():
-            place = join_path(path, key.name)
-            if key.table:
-                table = raw.get(key.name, {})
-                if self.is_table(table, place):
-                    set_attribute(result, key.attribute, self.read(key.table, table, place))
-            elif key.name in raw:
-                self.read_value(result, key, raw, place)
-                if key.deprecated:
-                    self.warnings.append(Problem(place, "has no effect", key.deprecated))
-            elif key.default is REQUIRED:
-                self.problems.append(Problem(place, "is required", f"it must be {key.check.description}"))
-            elif not (key.derived and issubclass(class_, CloudSection)):  # See derive_defaults.
-                set_attribute(result, key.attribute, key.default(result) if key.derived else key.default)
+            self.read_key(result, key, raw, join_path(path, key.name))
         return result
+
+    def read_key(self, table: Table, key: Key, raw: dict[str, Any], path: str) -> None:
+        """Set an attribute to a nested table, to the value in the file, or to its default."""
+        if key.table:
+            nested = raw.get(key.name, {})
+            if self.is_table(nested, path):
+                set_attribute(table, key.attribute, self.read(key.table, nested, path))
+        elif key.name in raw:
+            self.read_value(table, key, raw, path)
+            if key.deprecated:
+                self.warnings.append(Problem(path, "has no effect", key.deprecated))
+        elif key.default is REQUIRED:
+            self.problems.append(Problem(path, "is required", f"it must be {key.check.description}"))
+        elif not key.derived:
+            set_attribute(table, key.attribute, key.default)
+        elif not isinstance(table, CloudSection):  # See derive_defaults.
+            set_attribute(table, key.attribute, key.default(table))
 
     def read_value(self, table: Table, key: Key, raw: dict[str, Any], path: str) -> None:
         """Set an attribute to the value in the file if it is valid."""
         before = len(self.problems)
-        written, value = raw[key.name], self.interpolate(raw[key.name], path)
+        written = raw[key.name]
+        value = self.interpolate(raw[key.name], path)
         if len(self.problems) == before:
             if isinstance(written, str) and value != written:
                 value = key.check.convert(value)

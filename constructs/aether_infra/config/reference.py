@@ -44,7 +44,8 @@ to {NODE_BYTES // 1024} KiB.
 
 def reference_page(clouds: Mapping[str, type[CloudSection]]) -> str:
     """Render the page as Markdown."""
-    parts, tables = [_HEAD], list(tables_of(AetherConfig, ""))[1:]
+    parts = [_HEAD]
+    tables = list(tables_of(AetherConfig, ""))[1:]
     tables.append(("cloud.<name>", CloudSection))
     tables += [each for name, class_ in clouds.items() for each in tables_of(class_, f"cloud.{name}")]
     for path, class_ in tables:
@@ -53,7 +54,8 @@ def reference_page(clouds: Mapping[str, type[CloudSection]]) -> str:
 
 
 def _keys(path: str, class_: type[Table]) -> Iterator[str]:
-    keys, docs = keys_of(class_), docs_of(class_)
+    keys = keys_of(class_)
+    docs = docs_of(class_)
     shared = keys_of(CloudSection) if issubclass(class_, CloudSection) and class_ is not CloudSection else {}
     rows = []
     for key in keys.values():
@@ -78,7 +80,8 @@ def _default(key: Key, documented: str) -> str:
 
 def _constraints(key: Key) -> str:
     """The sentences about a key's valid values and compute types."""
-    check, text = key.check, ""
+    check = key.check
+    text = ""
     if re.fullmatch(
         r'(?:a list, where each item is )?an? [^,]*, such as ("[^"]*"|\{.*\})', check.description
     ):

@@ -24,7 +24,8 @@ JWKS_URL: Final = re.compile(
 
 @rule
 def _check_release(config: AetherConfig) -> Iterator[Problem]:
-    image, version = release_of_image(config.cloud.image or ""), find_release(config.cluster.version or "")
+    image = release_of_image(config.cloud.image or "")
+    version = find_release(config.cluster.version or "")
     if image and version and image != version:
         message = f"is {show(config.cluster.version)}, but the image contains Aether {image.name}"
         yield Problem("cluster.version", message, "remove it")

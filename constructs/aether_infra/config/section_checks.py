@@ -47,7 +47,8 @@ def _check_retiring_nodes(section: CloudSection) -> Iterator[Problem]:
 
 @rule
 def _check_heap(section: CloudSection) -> Iterator[Problem]:
-    heap, memory = section.config.node.heap_mib, section.node_memory_mib
+    heap = section.config.node.heap_mib
+    memory = section.node_memory_mib
     if memory is None:
         return
     if heap and memory_for_heap(heap) > memory:
@@ -102,7 +103,8 @@ def _check_secrets(section: CloudSection) -> Iterator[Problem]:
 
 @rule
 def _check_manager(section: CloudSection) -> Iterator[Problem]:
-    manager, on_vm = section.config.cloud.manager, section.on_vms and section.manager_uses_vm
+    manager = section.config.cloud.manager
+    on_vm = section.on_vms and section.manager_uses_vm
     if not section.has_manager:
         return
     if section.config.release.workers and section.max_nodes == section.core_nodes:
@@ -190,7 +192,8 @@ def _pod_resources(section: CloudSection) -> Iterator[tuple[str, int, int | None
 @warning
 def _warn_of_unknown_names(section: CloudSection) -> Iterator[Problem]:
     for name, described in keys_of(type(section)).items():
-        value, check = getattr(section, described.attribute), described.check
+        value = getattr(section, described.attribute)
+        check = described.check
         if check.known and value and value not in check.known:
             hint = check.suggest(value) or f"known values: {join_words(check.known, 'and')}"
             yield section.problem(name, f"is not a known value: {show(value)}", hint)
@@ -259,7 +262,8 @@ def _warn_of_minimum_worker(section: CloudSection) -> Iterator[Problem]:
 
 @warning
 def _warn_of_small_heap(section: CloudSection) -> Iterator[Problem]:
-    heap, default = section.config.node.heap_mib, heap_for_memory(section.node_memory_mib or 0)
+    heap = section.config.node.heap_mib
+    default = heap_for_memory(section.node_memory_mib or 0)
     if heap and heap < default * 3 / 4:
         message = f'is smaller than the default on {section.cloud}, "{default}m"'
         yield Problem("node.heap", message, "remove it to use all available memory")

@@ -58,6 +58,12 @@ def _check_repositories(table: Any, variables: Container[str]) -> Iterator[Probl
             yield Problem(join_path(path, index), f"{message}, got {show(repository)}")
         elif match["url"]:
             private.append(match["url"])
+    yield from _check_credentials(private, variables)
+
+
+def _check_credentials(private: list[str], variables: Container[str]) -> Iterator[Problem]:
+    """Yield the problems with the Maven credentials, given the URLs of the repositories that could get them."""
+    path = "slice.repositories"
     credentials = [name for name in MAVEN_CREDENTIALS if name in variables]
     if len(credentials) == 1:
         (missing,) = {*MAVEN_CREDENTIALS} - {*credentials}

@@ -51,7 +51,9 @@ class SharedTables(Table):
     @property
     def release(self) -> Release:
         """The Aether release that the nodes run, with this file's health check paths."""
-        image, version, health = self.cloud.image or "", self.cluster.version or "", self.cloud.health
+        image = self.cloud.image or ""
+        version = self.cluster.version or ""
+        health = self.cloud.health
         release = release_of_image(image) or find_release(version) or DEFAULT_RELEASE
         for name in ("liveness_path", "readiness_path"):
             path = getattr(health, name)

@@ -40,7 +40,8 @@ def with_defaults(config: AetherConfig, sections: SectionClasses) -> tuple[dict[
 def show_config(config: AetherConfig, sections: SectionClasses) -> str:
     """The configuration as TOML, with a comment after each default."""
     document, defaults = with_defaults(config, sections)
-    lines, table = [], ""
+    lines = []
+    table = ""
     for line in tomli_w.dumps(document).splitlines():
         if header := re.fullmatch(r"\[([^\[\]]+)\]", line):
             table = header[1]

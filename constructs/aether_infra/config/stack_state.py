@@ -17,13 +17,15 @@ def state_settings(config: AetherConfig, cloud: str, part: str = "") -> dict[str
 
     An explicit state name applies to the infrastructure stack of the active cloud. Other stacks add a suffix to it.
     """
-    backend, cluster = config.cloud.state.backend, config.cluster.name
+    backend = config.cloud.state.backend
+    cluster = config.cluster.name
     given = dict(config.cloud.state.settings)
     is_main_stack = not part and cloud == config.cloud.provider
     is_only_stack = config.stack_names == [f"{cloud}{part}"]
     if not is_main_stack and not (is_only_stack and _is_fixed_route(given)):
         given |= _rename(given, f"-{cloud}{part}")
-    name, path = f"{cluster}-{cloud}{part}", f"aether/{cluster}/{cloud}{part}"
+    name = f"{cluster}-{cloud}{part}"
+    path = f"aether/{cluster}/{cloud}{part}"
     lock = "dynamodb_table" not in given
     defaults: dict[str, dict[str, Any]] = {
         "azurerm": {"key": f"{path}.tfstate"},

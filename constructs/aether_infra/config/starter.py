@@ -63,7 +63,8 @@ def starter_file(config: AetherConfig) -> str:
 
 
 def _lines(table: Table, path: str, config: AetherConfig) -> Iterator[str]:
-    docs, given = docs_of(type(table)), dict(config.raw_value(path, resolved=False) or {})
+    docs = docs_of(type(table))
+    given = dict(config.raw_value(path, resolved=False) or {})
     for key in keys_of(type(table)).values():
         answered = key.name in given
         value = given.pop(key.name, getattr(table, key.attribute))

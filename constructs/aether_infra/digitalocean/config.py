@@ -207,7 +207,7 @@ class DigitaloceanConfig(CloudSection):
     def _check_network(self) -> Iterator[Problem]:
         doks = self.compute == "doks"
         if not self.vpc_id:
-            reserved = (*RESERVED_RANGES, *["10.10.0.0/16"] * (self.region == "nyc1"))
+            reserved = (*RESERVED_RANGES, "10.10.0.0/16") if self.region == "nyc1" else RESERVED_RANGES
             yield from self.check_ranges("vpc_cidr", reserved=reserved)
             yield from self.check_private_range("vpc_cidr")
             capacity = IPv4Network(self.vpc_cidr).num_addresses - RESERVED_PER_VPC

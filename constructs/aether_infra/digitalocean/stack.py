@@ -65,7 +65,8 @@ class DigitaloceanStack(InfrastructureStack[DigitaloceanConfig]):
         return {**self.nodes.manager_settings, "dns_zone": self.domain.zone if self.domain else None}
 
     def _add_manager(self, shared: ManagerArguments) -> Mapping[str, object]:
-        nodes, size = cast("constructs.VmCluster", self.nodes), self.config.cloud.manager.machine_type
+        nodes = cast("constructs.VmCluster", self.nodes)
+        size = self.config.cloud.manager.machine_type
         manager = constructs.Manager(
             self, "manager", nodes=nodes, droplet_size=size or MANAGER_SIZE, **shared
         )

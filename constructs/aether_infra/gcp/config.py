@@ -329,7 +329,9 @@ class GcpConfig(CloudSection):
         capacity = IPv4Network(self.vpc_cidr).num_addresses - RESERVED_PER_SUBNET
         yield from self.check_capacity("vpc_cidr", capacity, nodes, "each VM needs an address")
         if gke:
-            ranges = ["vpc_cidr", "pod_cidr", "service_cidr", *["master_cidr"] * bool(self.master_cidr)]
+            ranges = ["vpc_cidr", "pod_cidr", "service_cidr"]
+            if self.master_cidr:
+                ranges.append("master_cidr")
             yield from self.check_ranges(*ranges)
             capacity = IPv4Network(self.pod_cidr).num_addresses // ADDRESSES_PER_GKE_NODE
             yield from self.check_capacity("pod_cidr", capacity, nodes, "each GKE node needs a /24")

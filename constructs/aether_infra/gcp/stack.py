@@ -27,7 +27,8 @@ class GcpStack(InfrastructureStack[GcpConfig]):
 
     def __init__(self, scope: Construct, id_: str, config: AetherConfig) -> None:
         super().__init__(scope, id_, config, GcpConfig)
-        gcp, cloud = self.section, config.cloud
+        gcp = self.section
+        cloud = config.cloud
         provider = GoogleProvider(self, "google", project=gcp.project, region=gcp.region)
         provider.add_override("default_labels", self.tags)  # cdktf's argument replaces hyphens by underscores
         self.network = self._add_network()
@@ -69,7 +70,8 @@ class GcpStack(InfrastructureStack[GcpConfig]):
         return {"project": self.section.project, "dns_zone": zone, **self.nodes.manager_settings}
 
     def _add_manager(self, shared: ManagerArguments) -> Mapping[str, object]:
-        gcp, settings = self.section, self.config.cloud.manager
+        gcp = self.section
+        settings = self.config.cloud.manager
         machine_type = settings.machine_type
         if gcp.region in WITHOUT_E2 and gcp.architecture != "arm64":
             machine_type = machine_type or default_machine_type(gcp.region, "e2-small")
@@ -80,7 +82,8 @@ class GcpStack(InfrastructureStack[GcpConfig]):
         return {"manager": manager.url}
 
     def _add_network(self) -> constructs.Network | constructs.ExistingNetwork:
-        gcp, gke = self.section, self.section.compute == "gke"
+        gcp = self.section
+        gke = self.section.compute == "gke"
         if gcp.network and gcp.subnetwork:
             return constructs.ExistingNetwork(
                 self,
@@ -103,15 +106,20 @@ class GcpStack(InfrastructureStack[GcpConfig]):
         )
 
     def _allow_kms_key(self, kms_key: str) -> str:
-        gcp, nat = self.section, self.network.nat
-        apis = ["artifactregistry", "compute", *["container"] * (gcp.compute == "gke")]
+        gcp = self.section
+        nat = self.network.nat
+        apis = ["artifactregistry", "compute"]
+        if gcp.compute == "gke":
+            apis.append("container")
         access = constructs.KmsKeyAccess(
             self, "kms", project=gcp.project, kms_key=kms_key, apis=apis, dependencies=[nat] if nat else []
         )
         return access.kms_key
 
     def _add_load_balancer(self) -> constructs.LoadBalancer | constructs.PassthroughLoadBalancer:
-        gcp, name, host_name = self.section, self.cluster.name, self.domain or self.config.cloud.domain
+        gcp = self.section
+        name = self.cluster.name
+        host_name = self.domain or self.config.cloud.domain
         if all(map(is_private, self.allowed_cidrs)):
             port = 80 if gcp.compute == "gke" else self.cluster.ports.application
             return constructs.PassthroughLoadBalancer(

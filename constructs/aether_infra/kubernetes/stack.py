@@ -113,8 +113,11 @@ class WorkloadStack(ClusterStack[Section]):
         **arguments: Unpack[WorkloadArguments],
     ) -> AetherWorkload:
         """Add the nodes and the outputs."""
-        config, section = self.config, self.section
-        limits, shutdown, scaling = config.node.resources, config.cloud.shutdown, config.cloud.scaling
+        config = self.config
+        section = self.section
+        limits = config.node.resources
+        shutdown = config.cloud.shutdown
+        scaling = config.cloud.scaling
         own_secrets = {
             name: text.removeprefix(SECRET_PREFIX)
             for name, text in section.secrets.items()

@@ -25,7 +25,9 @@ class OracleStack(InfrastructureStack[OracleConfig]):
 
     def __init__(self, scope: Construct, id_: str, config: AetherConfig) -> None:
         super().__init__(scope, id_, config, OracleConfig)
-        section, cloud, name = self.section, config.cloud, self.cluster.name
+        section = self.section
+        cloud = config.cloud
+        name = self.cluster.name
         OciProvider(self, "oci", region=section.region)
         self.compartment = compartment = constructs.Compartment(
             self,

@@ -185,7 +185,8 @@ class TerraformStack:
         return self.planned_ahead
 
     def _save_plan(self, options: Sequence[str]) -> SavedPlan:
-        saved, self.planned_ahead = self.planned_ahead, None
+        saved = self.planned_ahead
+        self.planned_ahead = None
         if options or not saved:
             report(f"{self.name}: planning")
             saved = save_plan(self.directory, self._plan_file, *options)

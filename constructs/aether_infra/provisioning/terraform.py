@@ -41,7 +41,8 @@ def run_terraform(directory: Path, *arguments: str, **environment: str) -> str:
 
 def command_line(directory: Path) -> str:
     """Return the start of a command with which the operator runs Terraform in a stack's directory."""
-    line, data = shlex.join([terraform().name, f"-chdir={directory}"]), data_directory(directory)
+    line = shlex.join([terraform().name, f"-chdir={directory}"])
+    data = data_directory(directory)
     return (
         line if data.is_relative_to(directory.resolve()) else f"TF_DATA_DIR={shlex.quote(str(data))} {line}"
     )

@@ -45,7 +45,7 @@ def add_protection(
     """
     previous = separate_protection(resource)
     Protection.of(resource).add(
-        _Entry(resource, previous, protect, tuple(parts), tuple(released_parts), former)
+        _Protected(resource, previous, protect, tuple(parts), tuple(released_parts), former)
     )
 
 
@@ -55,13 +55,37 @@ def _protection_of(stack: TerraformStack) -> Protection:
 
 
 @frozen
-class _Entry:
+class _Protected:
+    """The arguments of `add_protection` for one resource."""
+
     resource: TerraformResource
     previous: TerraformElement
     protect: bool
     parts: tuple[str, ...]
     released_parts: tuple[str, ...]
     former: str | None
+
+    @property
+    def address(self) -> str:
+        return resource_address(self.resource)
+
+    @property
+    def keys(self) -> list[str]:
+        """The instance keys of the resource, and of its parts that are not released."""
+        kept = (part for part in self.parts if part not in self.released_parts)
+        return [self.address, *(f"{self.address}[{part}]" for part in kept)]
+
+    def list_moves(self) -> list[tuple[str, str]]:
+        """The old and the new name of each instance that moves."""
+        released = [f"{self.address}[{part}]" for part in self.released_parts]
+        if self.protect:
+            former = f'{ID}["{self.former}"]' if self.former else self.previous.friendly_unique_id
+            upgrade = (former, f'{ID}["{self.address}"]')
+        else:
+            released += self.keys
+            upgrade = release_separate(self.resource)
+        # `unprotected` is not in the configuration, so Terraform deletes instances that move there.
+        return [*((f'{ID}["{key}"]', f'unprotected["{key}"]') for key in released), upgrade]
 
 
 class Protection(TerraformElement):
@@ -79,14 +103,14 @@ class Protection(TerraformElement):
         self.enabled = False
         self.keeps_orphans = False
         self.prerequisites: list[str] = []
-        self._entries: list[_Entry] = []
+        self._entries: list[_Protected] = []
 
     @staticmethod
     def of(scope: Construct) -> Protection:
         """The protection of a construct's stack."""
         return _protection_of(stack_of(scope))
 
-    def add(self, entry: _Entry) -> None:
+    def add(self, entry: _Protected) -> None:
         """Protect or unprotect a resource. A shared resource is protected if any of its users protects it."""
         if any(each.resource is entry.resource and each.protect for each in self._entries):
             return
@@ -101,22 +125,9 @@ class Protection(TerraformElement):
         ids = {}
         moved = list[tuple[str, str]]()
         for entry in self._entries:
-            address = resource_address(entry.resource)
-            keys = [
-                address,
-                *(f"{address}[{part}]" for part in entry.parts if part not in entry.released_parts),
-            ]
-            released = [f"{address}[{part}]" for part in entry.released_parts]
-            if not entry.protect:
-                released += keys
-            # `unprotected` is not in the configuration, so Terraform deletes instances that move there.
-            moved += [(f'{ID}["{key}"]', f'unprotected["{key}"]') for key in released]
+            moved += entry.list_moves()
             if entry.protect:
-                ids.update(dict.fromkeys(keys, f"${{{address}.id}}"))
-                former = f'{ID}["{entry.former}"]' if entry.former else entry.previous.friendly_unique_id
-                moved.append((former, f'{ID}["{address}"]'))
-            else:
-                moved.append(release_separate(entry.resource))
+                ids.update(dict.fromkeys(entry.keys, f"${{{entry.address}.id}}"))
         if self.keeps_orphans:
             moved += keep_orphans({old for old, _ in moved}, ID)
         protected: dict[str, Any] = {

@@ -114,8 +114,13 @@ __all__ = [
     "constructor",
 ]
 
-REQUIRED, OPTIONAL, COMPUTED = Trait.REQUIRED, Trait.OPTIONAL, Trait.COMPUTED
-SECRET, DEPRECATED, WRITE_ONLY, BLOCK = Trait.SECRET, Trait.DEPRECATED, Trait.WRITE_ONLY, Trait.BLOCK
+REQUIRED = Trait.REQUIRED
+OPTIONAL = Trait.OPTIONAL
+COMPUTED = Trait.COMPUTED
+SECRET = Trait.SECRET
+DEPRECATED = Trait.DEPRECATED
+WRITE_ONLY = Trait.WRITE_ONLY
+BLOCK = Trait.BLOCK
 
 Count = float | TerraformCount
 Lifecycle = TerraformResourceLifecycle | Mapping[str, Any]
