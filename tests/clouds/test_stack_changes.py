@@ -109,7 +109,8 @@ def test_reordering_allow_to_and_grant_changes_nothing(cloud: str) -> None:
 
 
 def test_an_id_that_two_stacks_have_is_rejected_instead_of_losing_a_rule() -> None:
-    app, class_ = App(), load("cdktf_cdktf_provider_aws.security_group.SecurityGroup")
+    app = App(outdir=mkdtemp())
+    class_ = load("cdktf_cdktf_provider_aws.security_group.SecurityGroup")
     nodes = TeamStack(app, "shop", "aws", "FargateCluster").add_cluster("orders")
     first, second = (class_(TerraformStack(app, region), "database") for region in ("eu", "us"))
     nodes.allow_to(first.id, 5432)

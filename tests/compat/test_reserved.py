@@ -7,6 +7,7 @@ import tomllib
 from collections.abc import Iterable, Iterator
 from fnmatch import fnmatchcase
 from pathlib import Path
+from tempfile import mkdtemp
 from typing import Any
 
 import attrs
@@ -50,7 +51,7 @@ def test_ports_of_a_node() -> None:
 
 def list_azure_priorities(class_name: str, own: Iterable[int] = ()) -> list[int]:
     """The priorities in the nodes' security group, after a team has added rules with its own."""
-    app = App()
+    app = App(outdir=mkdtemp())
     stack = TeamStack(app, "shop", "azure", class_name)
     network = azure.ExistingNetwork(stack, "network", subnet_id=AZURE_SUBNET)
     cluster = stack.add_cluster(

@@ -9,6 +9,7 @@ import json
 import re
 from base64 import b64encode
 from random import Random
+from tempfile import mkdtemp
 from typing import Any
 
 import pytest
@@ -87,7 +88,7 @@ def render_literal(cloud: str, compute: str | None, units: int) -> dict[str, Any
 
 
 def render_referenced(room: Room) -> dict[str, Any]:
-    app = App()
+    app = App(outdir=mkdtemp())
     stack = TeamStack(app, "shop", room.cloud, room.class_name)
     environment = {"VALUE": stack.add_variable("value").string_value}
     stack.add_cluster("orders", environment=environment, **stack.add_parts())

@@ -7,6 +7,7 @@ import json
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping
 from itertools import count
+from tempfile import mkdtemp
 from typing import Any
 
 from cdktf import App, TerraformStack, TerraformVariable, Token
@@ -43,7 +44,7 @@ class Program:
     """One stack on one cloud. Construct with `add`, call with `call`, and end with `check`."""
 
     def __init__(self, cloud: str) -> None:
-        self._app = App()
+        self._app = App(outdir=mkdtemp())
         self._ids = (f"c{number}" for number in count())
         self._passed: dict[Callable[..., Any], set[str]] = defaultdict(set)
         self._values: list[tuple[str, str, str]] = []

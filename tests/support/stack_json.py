@@ -34,6 +34,7 @@ def name_of(reference: str) -> str:
 
 def render_app(app: App) -> dict[str, Any]:
     """Synthesize an app and return the Terraform JSON of each stack. Deletes its output directory."""
+    assert Path(app.outdir).is_absolute(), "parallel tests would share the default output directory"
     app.synth()
     paths = list(Path(app.outdir).glob("stacks/*/cdk.tf.json"))
     stacks = {path.parent.name: json.loads(path.read_text("utf-8")) for path in paths}
