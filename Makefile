@@ -18,7 +18,7 @@ unexport PYTHONDONTWRITEBYTECODE
 # `.ci/run` sets REPORT, to check which tests were skipped.
 pytest = pytest $(if $(REPORT),--junitxml=$(REPORT))
 # More processes than cores, because Terraform waits most of the time.
-slow_pytest = $(pytest) -n 8 --dist worksteal --timeout 2400 --durations 40
+slow_pytest = $(pytest) -n 6 --dist worksteal --timeout 2400 --durations 40
 
 .PHONY: help
 help: ## list the targets

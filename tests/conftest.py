@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 from hypothesis import HealthCheck, settings
+from provider_mirror import use_wrapped_mirrors
 from synthesis import CACHE_VARIABLE, synthesized_stacks  # imports aether_infra before cdktf, which is faster
 
 from aether_infra.compat.legacy_state import GUARD_NAME
@@ -37,9 +38,13 @@ ROOT = Path(__file__).parents[1]
 LONGEST = (
     "provisioning/test_mistakes.py",
     "provisioning/test_remedies.py",
+    "rollout/test_degraded_clusters.py",
     "azure/test_deployment.py",
+    "oracle/test_deployment.py",
+    "gcp/test_deployment.py",
     "aws/test_terraform.py",
     "cli/test_deploy_and_destroy.py",
+    "kubernetes/test_deploy.py",
     "review/test_every_key.py",
 )
 CLUSTERS = ("cluster/test_running_clusters.py", "cluster/test_slots.py")
@@ -47,11 +52,12 @@ CLUSTERS = ("cluster/test_running_clusters.py", "cluster/test_slots.py")
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Create the synthesis cache. The workers of pytest-xdist inherit its path."""
+    """Create the synthesis cache and the provider mirrors. The workers of pytest-xdist inherit their paths."""
     if not hasattr(config, "workerinput"):
-        directory = TemporaryDirectory(prefix="aether-syntheses-")
+        directory = TemporaryDirectory(prefix="aether-tests-")
         config.add_cleanup(directory.cleanup)
         os.environ[CACHE_VARIABLE] = directory.name
+        use_wrapped_mirrors(Path(directory.name))
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -46,6 +46,7 @@ def fake_nodes(
 
     def run() -> None:
         beat = 0.0
+        handled = ""
         while not stop.wait(0.3):
             with suppress(client.ApiException, urllib3.exceptions.HTTPError):
                 if time.monotonic() - beat > HEARTBEAT_SECONDS:
@@ -54,10 +55,15 @@ def fake_nodes(
                         condition = {"type": "Ready", "status": "True", "lastHeartbeatTime": now()}
                         status = {"capacity": SIZE, "allocatable": SIZE, "conditions": [condition]}
                         core.patch_node_status(name, {"status": status})
-                provide_volumes(core)
-                provide_load_balancers(core)
+                # Parsing the same lists in every round would take more CPU time than Terraform does.
+                revision = read_revision(core)
+                if revision != handled:
+                    provide_volumes(core)
+                    provide_load_balancers(core)
                 add_on()
-                (kubelet or run_pods)(core)
+                if kubelet or revision != handled:
+                    (kubelet or run_pods)(core)
+                handled = revision
 
     thread = Thread(target=run, daemon=True)
     thread.start()
@@ -67,6 +73,11 @@ def fake_nodes(
         stop.set()
         thread.join()
         core.delete_collection_node()
+
+
+def read_revision(core: client.CoreV1Api) -> str:
+    """The revision of etcd, which every write increases. Any list has it, even an empty one."""
+    return core.list_namespaced_limit_range("default").metadata.resource_version
 
 
 def create_node(core: client.CoreV1Api, pool: Pool, number: int) -> str:

@@ -20,7 +20,10 @@ from aether_infra.review.plan_edits import find_edits
 from aether_infra.review.provider_facts import has_facts
 
 SHARED_TABLES = ("app-http.", "cloud.", "cluster.", "kubernetes.", "node.")
-IN_CI = {False: COMPUTE_TYPES, True: ("aws", "gcp-vm", "kubernetes")}
+IN_CI = {
+    False: ("aws", "azure", "digitalocean-vm", "gcp-vm", "kubernetes", "oracle"),
+    True: ("aws", "kubernetes"),
+}
 """The examples on which CI changes the keys of the cloud's own table, and the keys that all clouds share."""
 SUBJECTS = {
     "cloud.image": "image",

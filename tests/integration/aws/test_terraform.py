@@ -164,12 +164,7 @@ def add(table: str, line: str) -> tuple[str, str]:
     ("example", "cli"),
     [
         ("aws", "opentofu"),
-        ("aws-ec2", "newest"),
-        *(
-            pytest.param(name, "newest", marks=pytest.mark.weekly)
-            for name in EXAMPLES
-            if name not in {"aws", "aws-ec2"}
-        ),
+        *(pytest.param(name, "newest", marks=pytest.mark.weekly) for name in EXAMPLES if name != "aws"),
     ],
 )
 def test_apply_and_destroy(example: str, cli: str, cluster: Cluster) -> None:  # noqa: ARG001 - `connect` reads it

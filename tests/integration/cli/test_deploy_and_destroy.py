@@ -292,6 +292,7 @@ def test_deploy_and_destroy_on_kubernetes(project: Project, tmp_path: Path) -> N
         assert not client.AppsV1Api(connect(kubeconfig)).list_stateful_set_for_all_namespaces().items
 
 
+@pytest.mark.weekly
 def test_the_acceptance_test_destroys_the_cluster_after_a_failure(project: Project, aws: str) -> None:
     """The emulator runs no nodes, so the test gets as far as `status`."""
     options = "--cloud aws --directory . --yes --access-logs=false --flow-logs=false --nat single"

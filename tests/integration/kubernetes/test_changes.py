@@ -170,7 +170,7 @@ def test_the_documented_steps_deploy_the_example(
 
 
 # Without protection, the StatefulSet owns the claims, so recreating it must not delete them.
-@pytest.mark.parametrize("protect", ["true", "false"])
+@pytest.mark.parametrize("protect", [pytest.param("true", marks=pytest.mark.weekly), "false"])
 def test_the_documented_steps_enlarge_the_volumes(
     cluster: Cluster, core: client.CoreV1Api, kubeconfig: Path, protect: str
 ) -> None:

@@ -29,6 +29,10 @@ pytestmark = [
 @pytest.fixture(autouse=True)
 def _project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
+    # Filling the caches of the bindings again would take longer than a deployment.
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
+    monkeypatch.setenv("XDG_CACHE_HOME", str(cache))
+    monkeypatch.setenv("JSII_RUNTIME_PACKAGE_CACHE_ROOT", str(cache / "aws/jsii/package-cache"))
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("TF_CLI_CONFIG_FILE", raising=False)
     monkeypatch.setenv("TF_CLI_ARGS_init", f"-plugin-dir={os.environ.get('TF_PLUGIN_MIRROR')}")
@@ -71,6 +75,7 @@ def reclaim_policies(core: client.CoreV1Api, namespace: str) -> list[str]:
     return [each.persistent_volume_reclaim_policy for each in specs if each.claim_ref.namespace == namespace]
 
 
+@pytest.mark.weekly
 def test_deploy_and_destroy_recover_from_a_first_apply_that_timed_out(
     kubeconfig: Path, core: client.CoreV1Api
 ) -> None:

@@ -72,6 +72,7 @@ def test_configuration_changes_keep_the_running_instances(
     deployment.assert_unchanged()
 
 
+@pytest.mark.weekly
 def test_port_80_serves_before_port_443_closes_and_a_failure_has_a_way_back(
     api: OracleApi, deployment: Deployment, synthesize: Synthesize
 ) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from edits import COMPUTE_TYPES
 from real_terraform import drop_newer_arguments_of_module
 from synthesis import synthesized_stacks
 
@@ -22,11 +23,12 @@ pytestmark = [pytest.mark.slow, pytest.mark.terraform]
 
 
 def stacks() -> Iterator[Any]:
-    """The stacks of every example."""
+    """The stacks of every example. CI takes the first example of each compute type."""
     for path in EXAMPLES:
+        marks = () if path.stem in COMPUTE_TYPES else pytest.mark.weekly
         for cloud, section in load_config(path).sections.items():
             names = [cloud] * (cloud != "kubernetes") + [f"{cloud}-workload"] * section.in_kubernetes
-            yield from (pytest.param(path, name, id=f"{path.stem}/{name}") for name in names)
+            yield from (pytest.param(path, name, id=f"{path.stem}/{name}", marks=marks) for name in names)
 
 
 def find_providers(stack: dict[str, Any]) -> dict[str, Any]:
