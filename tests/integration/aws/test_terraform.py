@@ -203,6 +203,7 @@ def test_complete_example(cli: str, cluster: Cluster, tmp_path: Path) -> None:  
     cluster.destroy()
 
 
+@pytest.mark.weekly
 def test_fargate_recovers_from_a_failed_deployment_and_changes_without_downtime(cluster: Cluster) -> None:
     secrets = cluster.client("secretsmanager")
     secret = secrets.create_secret(Name="database")["ARN"]

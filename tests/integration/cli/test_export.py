@@ -154,7 +154,7 @@ def test_a_full_disk_leaves_the_module_unchanged(tmp_path: Path, monkeypatch: py
     assert {path: path.is_file() and path.read_bytes() for path in tmp_path.rglob("*")} == before
 
 
-@pytest.mark.parametrize("child", [False, True])
+@pytest.mark.parametrize("child", [pytest.param(False, marks=pytest.mark.weekly), True])
 def test_the_module_plans_its_tags_and_another_cidr_range(module: Path, tmp_path: Path, child: bool) -> None:  # noqa: FBT001
     from moto.server import ThreadedMotoServer
 

@@ -67,10 +67,8 @@ def test_kubernetes_survives_a_lost_leader_a_partition_and_a_full_restart(scenar
     scenario(stack, Step.START, Step.DEPLOY, Kill(pause_seconds=30), Cut(seconds=60), Restart(), Step.ISOLATE)
 
 
-@pytest.mark.parametrize(
-    ("construct", "grow"),
-    [pytest.param(FargateCluster, Roll, marks=pytest.mark.weekly), (AetherWorkload, Scale)],
-)
+@pytest.mark.weekly
+@pytest.mark.parametrize(("construct", "grow"), [(FargateCluster, Roll), (AetherWorkload, Scale)])
 def test_resizing_to_five_core_nodes_and_back_keeps_the_quorum(scenario, tmp_path, construct, grow):
     three = write_stack(construct, tmp_path / "three.json", release=RELEASE)
     five = write_stack(construct, tmp_path / "five.json", release=RELEASE, core_nodes=5)

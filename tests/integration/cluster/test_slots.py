@@ -29,7 +29,11 @@ def scenario(subtests):
 
 
 @pytest.mark.parametrize(
-    "construct", [FargateCluster, pytest.param(Ec2Cluster, marks=pytest.mark.weekly), AetherWorkload]
+    "construct",
+    [
+        *(pytest.param(each, marks=pytest.mark.weekly) for each in (FargateCluster, Ec2Cluster)),
+        AetherWorkload,
+    ],
 )
 @pytest.mark.parametrize("_round", range(int(os.environ.get("AETHER_SLOT_ROUNDS", "1"))))
 def test_slots_form_survive_recover_and_roll(scenario, tmp_path, construct, _round):

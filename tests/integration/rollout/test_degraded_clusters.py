@@ -49,6 +49,7 @@ OUTAGES = [
     Outage((0, 2)),
     Outage(during=2),
 ]
+OUTAGES_IN_CI = [Outage((1,)), Outage(during=2)]
 
 
 @pytest.fixture
@@ -154,17 +155,21 @@ def check_broken_update(cluster: DegradedCluster, outage: Outage, previous: str)
 
 
 @pytest.mark.parametrize(
-    ("platform", "origin"),
+    ("platform", "origin", "outages"),
     [
-        pytest.param(platform, origin, marks=() if origin == in_ci else pytest.mark.weekly)
-        for platform, in_ci in {"kubernetes": "file", "fargate": "team", "ec2": None}.items()
-        for origin in ("file", "team")
+        pytest.param("kubernetes", "file", OUTAGES_IN_CI, id="kubernetes-file-short"),
+        pytest.param("fargate", "team", OUTAGES_IN_CI, id="fargate-team-short"),
+        *(
+            pytest.param(platform, origin, OUTAGES, id=f"{platform}-{origin}", marks=pytest.mark.weekly)
+            for platform in ("kubernetes", "fargate", "ec2")
+            for origin in ("file", "team")
+        ),
     ],
 )
-def test_an_update_keeps_the_quorum(cluster: DegradedCluster) -> None:
+def test_an_update_keeps_the_quorum(cluster: DegradedCluster, outages: list[Outage]) -> None:
     current, other = GOOD
     assert cluster.apply(current) == ""
-    for outage in OUTAGES:
+    for outage in outages:
         check_good_update(cluster, outage, other)
         current, other = other, current
         check_broken_update(cluster, outage, current)

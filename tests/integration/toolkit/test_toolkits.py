@@ -25,6 +25,7 @@ from aether_infra.clouds import CLOUDS, load_config
 from aether_infra.compat.legacy_state import GUARD_NAME
 from aether_infra.review.predict import predict_plans
 from aether_infra.synth import synthesize as write_stacks
+from configs import weekly_except
 
 pytestmark = pytest.mark.slow
 
@@ -77,7 +78,7 @@ def run(*command: str | Path, directory: Path = ROOT, **variables: str) -> str:
     ).stdout
 
 
-@pytest.mark.parametrize("cloud", CLOUDS)
+@pytest.mark.parametrize("cloud", weekly_except(["aws", "kubernetes"], CLOUDS))
 @pytest.mark.parametrize(("environment", "toolkit"), [("cdktn", "cdktn"), ("oldest", "cdktf")])
 def test_the_clusters_are_the_same(
     environment: str, toolkit: str, cloud: str, synthesize: Callable[[Path], Any]

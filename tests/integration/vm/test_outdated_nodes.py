@@ -49,6 +49,7 @@ def find_node_ids(commands: list[str]) -> list[str]:
     return re.findall(r"-replace=\S*(node-\d)", " ".join(commands))
 
 
+@pytest.mark.weekly
 def test_oracle_lists_outdated_nodes_and_keeps_their_permissions(
     api: OracleApi, deployment: Deployment, synthesize: Any
 ) -> None:
