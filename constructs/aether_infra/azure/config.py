@@ -341,11 +341,8 @@ class AzureConfig(CloudSection):
         aks = self.compute == "aks"
         names = [] if self.subnet_id else ["vpc_cidr"]
         if aks:
-            yield from self.check_ranges(
-                *names, "pod_cidr", "service_cidr", reserved=RESERVED + RESERVED_BY_AKS
-            )
-        else:
-            yield from self.check_ranges(*names, reserved=RESERVED)
+            names += ["pod_cidr", "service_cidr"]
+        yield from self.check_ranges(*names, reserved=(RESERVED + RESERVED_BY_AKS) if aks else RESERVED)
         nodes = self.max_nodes + (self.system_nodes + SURGE_NODES if aks else 0)
         if not self.subnet_id:
             capacity = IPv4Network(self.vpc_cidr).num_addresses // SUBNETS - RESERVED_PER_SUBNET

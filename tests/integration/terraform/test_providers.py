@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.terraform]
 
 
 def stacks() -> Iterator[Any]:
-    """The stacks of every example. CI takes the first example of each compute type."""
+    """The stacks of every example. CI takes the basic example of each compute type."""
     for path in EXAMPLES:
         marks = () if path.stem in COMPUTE_TYPES else pytest.mark.weekly
         for cloud, section in load_config(path).sections.items():
