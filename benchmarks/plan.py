@@ -79,7 +79,7 @@ def measure(command: Sequence[str], environment: Mapping[str, str]) -> float:
 def main() -> None:
     """Deploy a Fargate cluster, measure the commands in alternating runs, and print a table."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--runs", type=int, default=5, help="runs of each command (default: %(default)s)")
+    parser.add_argument("--runs", type=int, default=9, help="runs of each command (default: %(default)s)")
     runs = parser.parse_args().runs
     seconds: dict[str, list[float]] = {name: [] for name in COMMANDS}
     with tempfile.TemporaryDirectory() as directory, chdir(directory), emulate_aws() as environment:
