@@ -1,7 +1,8 @@
 """`aether-infra deploy` upgrades a running cluster of an earlier release without loss.
 
 The release's own code, from the Git history, synthesizes its own example. Terraform and its providers are real, and
-deploy to the AWS emulator, to the fake of Google's APIs, or to a Kubernetes API server.
+deploy to the AWS emulator, to the fake of Google's APIs, or to a Kubernetes API server. The last release must also be
+able to take the upgraded cluster back.
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ from aether_infra.provisioning.terraform import stream_terraform
 SECONDS = 2400
 pytestmark = [pytest.mark.terraform, pytest.mark.weekly, pytest.mark.timeout(SECONDS)]
 VERSIONS = json.loads(lzma.decompress(STACKS_FILE.read_bytes()))
+LAST_RELEASE = list(COMMITS)[-1]
 DISPOSABLE = re.compile(
     r"(aws_ecs_task_definition|aws_lambda_invocation|aws_ssm_association|aws_ssm_document|terraform_data)\."
     r"|google_compute_instance_template\.|.*negative-ttl"
@@ -123,6 +125,15 @@ def test_a_released_cluster_upgrades_without_loss(version: str, example: str, pl
     assert read_outages() == outages
     terraform(place.stack, "plan", "-detailed-exitcode")
 
+    if version == LAST_RELEASE:
+        synthesize_with(version)
+        terraform(place.stack, "init")
+        terraform(place.stack, "apply", "-auto-approve")
+        assert find_lost(identities) == []
+        assert keys.items() <= place.keys().items()
+        assert read_outages() == outages
+        terraform(place.stack, "plan", "-detailed-exitcode")
+
 
 @pytest.mark.parametrize("version", COMMITS)
 def test_released_google_vms_upgrade_without_loss(
@@ -142,3 +153,8 @@ def test_released_google_vms_upgrade_without_loss(
         apply_stack(tmp_path, point_at_fake(synthesized_stacks(released["config"])["gcp"], url), mirror)
         assert find_lost(identities) == []
         assert_unchanged(tmp_path)
+
+        if version == LAST_RELEASE:
+            apply_stack(tmp_path, point_at_fake(released["stacks"]["gcp"], url), mirror)
+            assert find_lost(identities) == []
+            assert_unchanged(tmp_path)
