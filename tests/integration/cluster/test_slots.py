@@ -31,7 +31,8 @@ def scenario(subtests):
 @pytest.mark.parametrize(
     "construct",
     [
-        *(pytest.param(each, marks=pytest.mark.weekly) for each in (FargateCluster, Ec2Cluster)),
+        pytest.param(FargateCluster, marks=pytest.mark.weekly),
+        pytest.param(Ec2Cluster, marks=pytest.mark.weekly),
         AetherWorkload,
     ],
 )

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from control_plane import wait_until
 from emulators import run_emulator
 from google_stack import point_at_fake
 from previous_release import COMMITS, NO_HISTORY, extract_release, has_release
@@ -126,11 +127,13 @@ def test_a_released_cluster_upgrades_without_loss(version: str, example: str, pl
     terraform(place.stack, "plan", "-detailed-exitcode")
 
     if version == LAST_RELEASE:
+        upgraded_nodes = place.nodes()
         synthesize_with(version)
         terraform(place.stack, "init")
         terraform(place.stack, "apply", "-auto-approve")
         assert find_lost(identities) == []
         assert keys.items() <= place.keys().items()
+        wait_until(lambda: upgraded_nodes.isdisjoint(place.nodes()))  # Terraform does not wait for workers.
         assert read_outages() == outages
         terraform(place.stack, "plan", "-detailed-exitcode")
 
