@@ -137,7 +137,8 @@ run() {
     /bin/sh -eu "$ETC/secrets.sh" >"$RUN/secrets"
     pull
     "$ENGINE" rm --force aether >/dev/null 2>&1 || true
-    start_container --detach --name aether --network host --user 1000:1000 --read-only --tmpfs /tmp \
+    # Netty unpacks its QUIC library into /tmp, and Docker mounts a tmpfs `noexec` by default.
+    start_container --detach --name aether --network host --user 1000:1000 --read-only --tmpfs /tmp:exec \
         --cap-drop ALL --security-opt no-new-privileges --ulimit nofile=65536:65536 \
         --stop-timeout "$STOP_TIMEOUT_SECONDS" --log-driver "$LOG_DRIVER" --volume "$DATA:/data$VOLUME_OPTIONS" \
         --env-file "$RUN/host" --env-file "$RUN/secrets" >/dev/null
