@@ -262,6 +262,11 @@ class AzureConfig(CloudSection):
     maintenance: MaintenanceWindow = key(compute="aks")
 
     @property
+    def response_timeout_seconds(self) -> int:
+        """`idle_timeout_seconds`, as Azure rounds it."""
+        return round_idle_timeout(self.idle_timeout_seconds)
+
+    @property
     def region(self) -> str:
         """The location."""
         return self.location
@@ -421,6 +426,11 @@ class AzureConfig(CloudSection):
     def _check_administrator(self) -> Iterator[Problem]:
         if self.admin_username in FORBIDDEN_USERS:
             yield self.problem("admin_username", f"is not allowed on Azure: {show(self.admin_username)}")
+
+
+def round_idle_timeout(seconds: int) -> int:
+    """The idle timeout that a load balancer gets, in seconds. Azure accepts only whole minutes."""
+    return seconds + -seconds % 60
 
 
 DEFAULTS: Final = defaults_of(AzureConfig)

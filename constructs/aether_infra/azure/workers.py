@@ -231,7 +231,7 @@ class Workers:
     def add_autoscaler(
         self, workers: LinuxVirtualMachineScaleSet, scaling: ScalingConfig, core_ids: Sequence[str]
     ) -> None:
-        """Scale out while the workers or any core node have high CPU utilization, and in while the workers idle."""
+        """Scale out while the workers, or a core node that they can relieve, are busy. Scale in while they idle."""
 
         def rule(resource_id: str, operator: str, threshold: int) -> dict[str, Any]:
             scale_out = operator == "GreaterThan"
@@ -257,8 +257,9 @@ class Workers:
 
         cluster = self.cluster
         target = scaling.cpu_target_percent
-        # An empty scale set reports no metrics, so the core nodes must be able to trigger a scale-out.
-        machines = [workers.id, *core_ids]
+        machines = [workers.id]
+        if cluster.release.workers_run_slices:  # An empty scale set reports no metrics.
+            machines += core_ids
         MonitorAutoscaleSetting(
             self.scope,
             "autoscaler",

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final, Literal, Self, TypeAlias
 
 import tomli_w
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from aether_infra.cluster.api_keys import KEY_VARIABLES
 from aether_infra.cluster.releases import DEFAULT_RELEASE, Release, release_of_image
@@ -45,6 +45,10 @@ GarbageCollector: TypeAlias = Literal["zgc", "g1"]
 DEFAULT_COLLECTOR: Final[GarbageCollector] = "zgc"
 JVM_DNS_TTL_SECONDS: Final = 10
 STOP_TIMEOUT_SECONDS: Final = 90
+IDLE_TIMEOUT_SECONDS: Final = 60
+"""How long most load balancers wait for a response by default."""
+FORWARD_MARGIN_SECONDS: Final = 5
+"""How much longer than the load balancer a node waits for a request that it has forwarded."""
 RESERVED_VARIABLES: Final = frozenset({
     *KEY_VARIABLES,
     "AETHER_CLUSTER_NAME", "AETHER_ROLE", "CLUSTER_PEERS", "CLUSTER_PORT", "CORE_MAX", "DRAIN_SECONDS",
@@ -132,12 +136,17 @@ class AetherCluster(AetherClusterShims):
     """Minimum number of nodes, core nodes included; default: `core_nodes`."""
     max_nodes: int = field()
     """Maximum number of nodes, core nodes included; default: `min_nodes`, which means a fixed number."""
+    reserved_nodes: int = 0
+    """Number of nodes to keep room for, if that exceeds `max_nodes`. The room is free until something uses it: node
+    pools can grow to this size for other pods, and the workers' group exists even if it must stay empty."""
     release: Release = DEFAULT_RELEASE
     """The release line of the nodes."""
     ports: Ports = field(factory=Ports)
     """Ports of a node."""
     health: HealthCheck = field(factory=HealthCheck)
     """Health checks of a node."""
+    idle_timeout_seconds: int = IDLE_TIMEOUT_SECONDS
+    """How long the load balancer waits for a response. A node waits longer before it repeats a forwarded request."""
     heap_mib: int | Literal["@HEAP_MIB@"] = 1536
     """Maximum Java heap of a node, in MiB. On VMs, `HEAP_PLACEHOLDER` selects three quarters of the memory."""
     garbage_collector: GarbageCollector = DEFAULT_COLLECTOR
@@ -233,6 +242,23 @@ class AetherCluster(AetherClusterShims):
             heap_mib=heap_mib or HEAP_PLACEHOLDER,
             **settings,
         )
+
+    def behind_load_balancer(self, idle_timeout_seconds: int) -> Self:
+        """Return the cluster with an idle timeout that is at least that of a load balancer."""
+        # A number that is unknown until apply is negative.
+        if 0 <= idle_timeout_seconds <= self.idle_timeout_seconds:
+            return self
+        return evolve(self, idle_timeout_seconds=idle_timeout_seconds)
+
+    @property
+    def node_limit(self) -> int:
+        """Number of nodes that there is room for, in node pools and for workers that an operator adds by hand."""
+        return max(self.max_nodes, self.reserved_nodes)
+
+    @property
+    def can_grow(self) -> bool:
+        """Whether there is room for more than the core nodes."""
+        return self.node_limit > self.core_nodes
 
     @property
     def min_workers(self) -> int:
@@ -331,6 +357,10 @@ class AetherCluster(AetherClusterShims):
             # The JARs that were uploaded to the cluster, and the supervisor's copies of them.
             "slice": {"repositories": ["builtin", "local"]},
         }
+        # The node prefers `forward_timeout`, so ours would hide a user's `forward_timeout_ms`.
+        if self.release.has_forward_timeout and "forward_timeout_ms" not in self.settings.get("app-http", {}):
+            seconds = self.idle_timeout_seconds + FORWARD_MARGIN_SECONDS
+            defaults["app-http"] = {"forward_timeout": f"{seconds}s"}
         fixed: dict[str, Mapping[str, Any]] = {
             "cluster": {"nodes": self.staying_nodes, **(CLUSTER_SETTINGS if self.release.fresh_ids else {})},
             "app-http": {"enabled": True, "port": self.ports.application},

@@ -44,6 +44,11 @@ class Release:
     process gets a new id, and every update or repair restarts the whole cluster."""
     workers: bool = True
     """Whether workers can join."""
+    workers_run_slices: bool = False
+    """Whether workers run application code. Otherwise they only forward requests to the core nodes, as measured on
+    1.0.0-alpha. Source for the later lines: https://github.com/pragmaticalabs/pragmatica/issues/1125."""
+    has_forward_timeout: bool = False
+    """Whether a node is known to send a forwarded request to another node after `app-http.forward_timeout`."""
     draining: bool = True
     """Whether a core node can be drained and then reactivated."""
     api_keys: bool = True
@@ -94,6 +99,7 @@ RELEASES: Final = (
         since="0.25",  # three days older than 1.0.0-alpha, with the same routes except those for rolling deployments
         former_name="1.0-rc1-candidate",
         rejoin_seconds=25,  # the others need 18 to 20 s
+        has_forward_timeout=True,
         tls=False,
         vulnerable_netty="4.2.9",  # CVE-2026-33870, CVE-2026-42584, CVE-2026-42585
         # By default, a new node retries its state sync every 5 s. The first two core nodes then start voting seconds

@@ -90,6 +90,7 @@ class AetherConfig(SharedTables):
             release=self.release,
             ports=Ports(management=ports.management, cluster=ports.cluster, application=self.app_http.port),
             health=self.cloud.health,
+            idle_timeout_seconds=section.response_timeout_seconds,
             heap_mib=heap,
             garbage_collector=self.node.gc,
             java_options=self.cloud.java_opts,

@@ -122,7 +122,7 @@ class ShutdownConfig(Table):
 
 @frozen(kw_only=True)
 class ScalingConfig(Table):
-    """Autoscaling of workers."""
+    """Autoscaling of workers. Core nodes are never autoscaled."""
 
     cpu_target_percent: int = key(60, number(10, 90, "percent"))
     """Average CPU utilization that the autoscaler aims for."""
@@ -134,7 +134,7 @@ class ScalingConfig(Table):
 
 @frozen(kw_only=True)
 class ManagerConfig(Table):
-    """The runtime manager, an optional service that scales the workers based on Aether's own metrics."""
+    """The runtime manager, an optional service that scales, drains and replaces the workers."""
 
     _ONE_PROCESS: ClassVar = "the manager is a single process that keeps its journal on its own disk"
     removed_keys: ClassVar = {
@@ -218,6 +218,9 @@ class CloudConfig(Table):
     command: tuple[str, ...] = key((), list_of(string(), unique=False))
     """Command to run instead of `java`, for custom images. The node supervisor still writes the settings and waits
     until it is safe to join before it runs the command. Default: Aether's Java command."""
+    workers_run_slices: bool | None = key(None)
+    """Whether workers run application code in your own build of Aether. If so, the cluster has workers, and busy core
+    nodes add more. Default: `false`, because workers only forward requests in every supported release."""
     domain: str | None = key(None, HOST_NAME)
     """Host name of the applications. Default: the load balancer's address."""
     tags: Mapping[str, str] = key({}, table_of(string()))

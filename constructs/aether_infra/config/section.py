@@ -8,7 +8,7 @@ from typing import ClassVar, Final, Literal, Self, TypeAlias
 
 from attrs import field, frozen
 
-from aether_infra.cluster.cluster import CORE_NODES
+from aether_infra.cluster.cluster import CORE_NODES, IDLE_TIMEOUT_SECONDS
 from aether_infra.cluster.networks import ANYWHERE, is_private
 from aether_infra.cluster.sizes import SYSTEM_MEMORY_MIB
 from aether_infra.config.checks import Check, list_of, network, number, string
@@ -140,6 +140,11 @@ class CloudSection(Table):
     def core_nodes(self) -> int:
         """Number of core nodes."""
         return self.config.cluster.nodes or max(nodes for nodes in CORE_NODES if nodes <= self.min_nodes)
+
+    @property
+    def response_timeout_seconds(self) -> int:
+        """How long the applications' load balancer waits for a response."""
+        return getattr(self, "idle_timeout_seconds", IDLE_TIMEOUT_SECONDS)
 
     @property
     def vm_memory_mib(self) -> int | None:

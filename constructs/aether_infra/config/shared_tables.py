@@ -50,7 +50,7 @@ class SharedTables(Table):
 
     @property
     def release(self) -> Release:
-        """The Aether release that the nodes run, with this file's health check paths."""
+        """The Aether release that the nodes run, with this file's overrides."""
         image = self.cloud.image or ""
         version = self.cluster.version or ""
         health = self.cloud.health
@@ -59,6 +59,8 @@ class SharedTables(Table):
             path = getattr(health, name)
             if path not in {None, "/health"}:  # No release serves /health.
                 release = evolve(release, **{name: path})
+        if self.cloud.workers_run_slices is not None:
+            release = evolve(release, workers_run_slices=self.cloud.workers_run_slices)
         return release
 
     @property
