@@ -31,8 +31,8 @@ from aether_infra.manager.demo import create_demo_manager
 TESTS = Path(__file__).parents[1] / "tests"
 NAMES_FILE = TESTS / "compat/released.txt"
 """Commands, routes, requests, classes and methods, each with its options, parameters, fields or attributes."""
-PERMISSIONS_FILE = TESTS / "compat/released-permissions.txt"
-"""The permissions to plan and to deploy: those in our AWS policies, and those that `doctor` checks on each cloud."""
+PERMISSIONS_DIRECTORY = TESTS / "compat/permissions"
+"""One file for each release, with its result of `list_permissions`."""
 KEYS_FILE = TESTS / "config/released.json"
 """Keys of `aether.toml`, each with its default and some accepted values."""
 STACKS_FILE = TESTS / "terraform/earlier-versions.json.xz"
@@ -49,13 +49,13 @@ VARIADIC = {inspect.Parameter.VAR_POSITIONAL: "*", inspect.Parameter.VAR_KEYWORD
 
 
 def read_record(path: Path) -> dict[str, set[str]]:
-    """The words of each name in `NAMES_FILE` or `PERMISSIONS_FILE`."""
+    """The words of each name in `NAMES_FILE` or in a file of `PERMISSIONS_DIRECTORY`."""
     lines = (line.partition(":") for line in path.read_text("utf-8").splitlines())
     return {name: set(words.split()) for name, _, words in lines}
 
 
 def list_permissions() -> dict[str, set[str]]:
-    """The content of `PERMISSIONS_FILE` for this version."""
+    """The permissions to plan and to deploy: those in our AWS policies, and those that `doctor` checks."""
     permissions = {}
     for path in sorted(Path(__file__).parent.glob("aws-*-policy.json")):
         allowed = [each for each in json.loads(path.read_bytes())["Statement"] if each["Effect"] == "Allow"]

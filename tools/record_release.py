@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import public_api
+from previous_release import COMMITS
 
 from aether_infra import __version__
 from aether_infra.clouds import load_config_text
@@ -64,6 +65,8 @@ def render_examples() -> dict[str, Any]:
 
 def main() -> None:
     """Update the four files. Nothing is written until everything has been computed."""
+    if __version__ in COMMITS:
+        raise SystemExit(f"{__version__} is released, so its records are final. Raise __version__ first.")
     names = add_names(public_api.read_record(public_api.NAMES_FILE))
     permissions = public_api.list_permissions()
     keys = add_keys(json.loads(public_api.KEYS_FILE.read_bytes()))
@@ -72,7 +75,7 @@ def main() -> None:
     }
 
     public_api.NAMES_FILE.write_text(format_record(names), "utf-8")
-    public_api.PERMISSIONS_FILE.write_text(format_record(permissions), "utf-8")
+    (public_api.PERMISSIONS_DIRECTORY / f"{__version__}.txt").write_text(format_record(permissions), "utf-8")
     lines = [f"  {json.dumps(path)}: {json.dumps(keys[path])}" for path in sorted(keys)]
     public_api.KEYS_FILE.write_text("{\n" + ",\n".join(lines) + "\n}\n", "utf-8")
     public_api.STACKS_FILE.write_bytes(lzma.compress(json.dumps(versions).encode(), preset=9))

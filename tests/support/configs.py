@@ -17,7 +17,7 @@ def weekly_except(in_ci: Collection[str], configs: Iterable[str | Path]) -> list
     return [
         pytest.param(each, id=name, marks=() if name in in_ci else pytest.mark.weekly)
         for each in configs
-        for name in [Path(each).stem]
+        for name in [Path(each).name.removesuffix(".toml")]
     ]
 
 

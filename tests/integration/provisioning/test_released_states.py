@@ -30,9 +30,10 @@ from twin_clusters import aws_accounts, kubernetes_clusters
 from aether_infra.cli.main import run
 from aether_infra.output_directory import stack_directory
 from aether_infra.provisioning.terraform import stream_terraform
+from configs import weekly_except
 
 SECONDS = 2400
-pytestmark = [pytest.mark.terraform, pytest.mark.weekly, pytest.mark.timeout(SECONDS)]
+pytestmark = [pytest.mark.terraform, pytest.mark.timeout(SECONDS)]
 VERSIONS = json.loads(lzma.decompress(STACKS_FILE.read_bytes()))
 LAST_RELEASE = list(COMMITS)[-1]
 DISPOSABLE = re.compile(
@@ -99,8 +100,8 @@ def read_outages() -> list[str]:
     return re.findall(r"outages: (.*)", log.read_text("utf-8")) if log.exists() else []
 
 
-@pytest.mark.parametrize("example", ["aws", "aws-ec2", "kubernetes"])
-@pytest.mark.parametrize("version", COMMITS)
+@pytest.mark.parametrize("example", weekly_except({"kubernetes"}, ["aws", "aws-ec2", "kubernetes"]))
+@pytest.mark.parametrize("version", weekly_except({LAST_RELEASE}, COMMITS))
 def test_a_released_cluster_upgrades_without_loss(version: str, example: str, place: Any) -> None:
     released = VERSIONS[version][example]
     config = released["config"].replace("~/.kube/config", os.environ.get("KUBECONFIG", ""))
@@ -138,6 +139,7 @@ def test_a_released_cluster_upgrades_without_loss(version: str, example: str, pl
         terraform(place.stack, "plan", "-detailed-exitcode")
 
 
+@pytest.mark.weekly
 @pytest.mark.parametrize("version", COMMITS)
 def test_released_google_vms_upgrade_without_loss(
     version: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
