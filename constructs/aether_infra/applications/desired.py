@@ -16,6 +16,7 @@ The other keys below `aether-infra`:
     address.ID  the IP address of a core node, which Aether's API does not report
     inactive.ID `ARTIFACT ...` or `-`: the slices that a core node should run but does not, whatever Aether lists
     stalled     `ID REASON;...`: why the leader cannot converge an application. The id `*` stands for all
+    probe.ID    `TIME [PERCENT]`: a core node's last test write, and how much of its CPU limit it used in a minute
     lock.TOKEN  see `lock.py`
 """
 
@@ -138,6 +139,8 @@ class SharedState:
     """What the leader is waiting for, by the id of the application."""
     inactive: Mapping[str, Collection[str]]
     """The slices that each core node reports as not running on it."""
+    cpu: Mapping[str, float] = field(factory=dict)
+    """The share of its CPU limit that each core node last used, from 0 to 1. A stopped node keeps its entry."""
 
     @classmethod
     def read(cls, api: ManagementApi) -> Self:
@@ -154,6 +157,7 @@ class SharedState:
                 generation, storage, seconds = value.split()
                 reports[node] = NodeReport(int(generation), storage, int(seconds))
             stalled = [each.strip().partition(" ") for each in values.get("stalled", "").split(";")]
+            percents = {node: value.partition(" ")[2] for node, value in below("probe.").items()}
             return cls(
                 Record.parse(values.get("desired", "")),
                 values.get("applied", ""),
@@ -162,6 +166,7 @@ class SharedState:
                 addresses=below("address."),
                 stalled={id_: reason for id_, _, reason in stalled if reason},
                 inactive={node: {*value.split()} - {"-"} for node, value in below("inactive.").items()},
+                cpu={node: int(percent) / 100 for node, percent in percents.items() if percent},
             )
 
     @property

@@ -496,7 +496,7 @@ class Cluster:
     def worker(self) -> None:
         """Add a worker. It restarts whenever it loses a core node."""
         definition = stacks.read_worker(json.loads(self.options.stack.read_text(encoding="utf-8")))
-        worker = Node(WORKER_NUMBER, definition, self.options)
+        worker = Node(WORKER_NUMBER + len(self.workers), definition, self.options)
         worker.may_restart = True
         worker.start()
         self.workers.append(worker)
