@@ -7,13 +7,17 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from http.server import ThreadingHTTPServer
 from pathlib import Path
+from subprocess import CompletedProcess
 from types import ModuleType
+from unittest.mock import patch
 
 import pytest
 from servers import reserve_port
+from vm_scripts import run_script
 
 from aether_infra.cluster import api_keys
 from aether_infra.cluster.scripts import read_script, strip_python_comments
+from aether_infra.digitalocean import remote
 
 NODE_IDS = ["node-1", "node-2", "node-3"]
 SOURCE = strip_python_comments(read_script("exchange.py", "aether_infra.digitalocean"))
@@ -79,7 +83,7 @@ def droplets(tmp_path: Path, metadata: dict[str, str]) -> Iterator[list[Droplet]
 
 def test_all_droplets_learn_all_addresses_and_the_same_keys(droplets: list[Droplet], tmp_path: Path) -> None:
     worker = Droplet(tmp_path, "", 99, {"node-2": droplets[1].address})
-    assert worker.read("aether-keys") == ""
+    assert "AETHER_API_KEYS" not in worker.exchange.known
     for droplet in (*droplets, worker):
         droplet.poll()
     hosts = "127.0.0.1 localhost\n127.0.0.11 node-1\n127.0.0.12 node-2\n127.0.0.13 node-3\n"
@@ -129,6 +133,65 @@ def test_new_keys_reach_all_droplets(droplets: list[Droplet]) -> None:
     for droplet in droplets:
         droplet.poll()
     assert len({droplet.read("aether-keys") for droplet in droplets} | {old}) == 2
+
+
+def test_another_process_reads_the_saved_entries_and_changes_no_file(droplets: list[Droplet]) -> None:
+    for droplet in droplets:
+        before = {path: path.read_bytes() for path in droplet.directory.rglob("*") if path.is_file()}
+        assert exchange.Exchange(str(droplet.directory)).known == droplet.exchange.known
+        assert {path: path.read_bytes() for path in before} == before
+
+
+@pytest.mark.parametrize("content", [b"", b'{"node-1": [', bytes(64)], ids=["empty", "cut", "zeros"])
+def test_the_first_droplet_generates_no_new_keys_if_its_file_is_damaged(
+    droplets: list[Droplet], content: bytes
+) -> None:
+    first = droplets[0]
+    keys = first.read("aether-keys")
+    first.exchange.state_file.write_bytes(content)
+    restarted = exchange.Exchange(str(first.directory))
+    exchange.join(restarted, 11, first.address)
+    assert first.read("aether-keys") == ""
+    restarted.ask(droplets[1].address)
+    assert first.read("aether-keys") == keys
+
+
+def test_a_failed_write_keeps_the_saved_keys(droplets: list[Droplet]) -> None:
+    known = droplets[1].exchange.known
+    with patch("os.fsync", side_effect=OSError("disk full")), pytest.raises(OSError, match="disk full"):
+        droplets[1].exchange.learn({"node-3": [99, "127.0.0.99"]})
+    assert exchange.Exchange(str(droplets[1].directory)).known == known
+
+
+def run_cli_script(script: str, droplet: Droplet) -> CompletedProcess[str]:
+    """Run a script of the CLI, with files in place of the metadata service."""
+    address = droplet.directory / "interfaces/private/0/ipv4/address"
+    address.parent.mkdir(parents=True, exist_ok=True)
+    address.write_text(droplet.address)
+    script = script.replace(remote.METADATA, f"{droplet.directory.as_uri()}/")
+    script = script.replace(f":{remote.PORT}/", f":{exchange.PORT}/").replace("time.sleep", "int")
+    return run_script(script, droplet.directory)
+
+
+def test_the_cli_reads_and_changes_the_keys_of_a_droplet_whose_files_were_erased(
+    droplets: list[Droplet],
+) -> None:
+    droplet = droplets[1]
+    keys = dict(line.split("=") for line in droplet.read("aether-keys").split())
+    droplet.exchange.keys.write_text("")
+    droplet.exchange.state_file.write_text("{}")
+    assert dict(line.split("=") for line in run_cli_script(remote.READ_KEYS, droplet).stdout.split()) == keys
+    changed = {"AETHER_API_KEY": "0"}
+    run_cli_script(remote.SHARE_KEYS % changed, droplet).check_returncode()
+    assert dict(line.split("=") for line in droplet.read("aether-keys").split()) == keys | changed
+
+
+def test_the_cli_changes_no_key_on_a_droplet_that_has_none_yet(
+    droplets: list[Droplet], tmp_path: Path
+) -> None:
+    droplets.append(Droplet(tmp_path, "node-1", 44, {"node-2": droplets[1].address}))
+    assert remote.NO_KEYS in run_cli_script(remote.SHARE_KEYS % {"AETHER_API_KEY": "0"}, droplets[-1]).stderr
+    assert droplets[-1].read("aether-keys") == ""
 
 
 @pytest.mark.parametrize(("tags", "rounds"), [("aether-protected", 2), ("aether-cluster:orders", 0)])

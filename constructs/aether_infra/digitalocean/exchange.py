@@ -19,6 +19,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 import secrets
 import sys
 import threading
@@ -27,6 +28,7 @@ import urllib.request
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from tempfile import NamedTemporaryFile
 from typing import Any
 
 SETTINGS = "/etc/aether/exchange.json"
@@ -41,7 +43,9 @@ LEAVE_SECONDS = 900
 
 
 class Exchange:
-    """This Droplet's copy of the entries. `remote.py` also uses this class on Droplets, so its names must not change.
+    """This Droplet's copy of the entries. Creating one writes nothing, so any process can read them.
+
+    The CLI of releases up to 0.8.0 uses this class on Droplets, so its names must not change.
 
     Args:
         root: prefix of all paths, for tests.
@@ -53,13 +57,12 @@ class Exchange:
         """Empty on workers and the manager, which only poll."""
         self.node_ids: list[str] = settings["node_ids"]
         self.readiness: str = settings["readiness"]
-        self.known: dict[str, list[Any]] = {}
         self.lock = threading.Lock()
         self.hosts, self.keys, self.state_file = (Path(root + path) for path in (HOSTS, KEYS, KNOWN))
         pairs = [pair.split("=") for pair in settings["addresses"].split(",") if pair]
-        self.learn({node_id: [0, address] for node_id, address in pairs})
-        if self.state_file.exists():
-            self.learn(json.loads(self.state_file.read_text(encoding="utf-8")))
+        self.known: dict[str, list[Any]] = {node_id: [0, address] for node_id, address in pairs}
+        with suppress(FileNotFoundError, ValueError):  # the other Droplets replace a damaged file's entries
+            self.known.update(json.loads(self.state_file.read_bytes()))
 
     def learn(self, entries: dict[str, list[Any]]) -> None:
         """Merge entries, keeping the highest version of each."""
@@ -79,12 +82,9 @@ class Exchange:
             file.write("127.0.0.1 localhost\n")
             file.writelines(f"{address} {node_id}\n" for node_id, address in addresses.items())
             file.truncate()
-        for path, text in (
-            (self.keys, "".join(f"{name}={self.known[name][1]}\n" for name in self.known if name.isupper())),
-            (self.state_file, json.dumps(self.known)),
-        ):
-            path.touch(mode=0o600)
-            path.write_text(text, encoding="utf-8")
+        replace_file(self.state_file, json.dumps(self.known))
+        keys = [f"{name}={value}\n" for name, (_, value) in sorted(self.known.items()) if name.isupper()]
+        replace_file(self.keys, "".join(keys))
 
     def others(self) -> list[str]:
         """Addresses of the other core nodes."""
@@ -115,6 +115,15 @@ class Exchange:
         server = ThreadingHTTPServer((self.known[self.node_id][1], PORT), Handler)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         return server
+
+
+def replace_file(path: Path, text: str) -> None:
+    """Write a private file, so that it has either its old or its new content after a crash."""
+    with NamedTemporaryFile("w", dir=path.parent, delete=False) as file:
+        file.write(text)
+        file.flush()
+        os.fsync(file)
+    Path(file.name).replace(path)
 
 
 def read_metadata(path: str) -> str:
@@ -155,13 +164,15 @@ def is_ready(address: str, path: str) -> bool:
 
 def join(exchange: Exchange, droplet_id: int, address: str) -> None:
     """Publish a core node's address. The first Droplet of a new cluster generates the keys."""
-    exchange.learn({exchange.node_id: [droplet_id, address]})
-    if not exchange.others() and "AETHER_API_KEYS" not in exchange.known:
-        exchange.learn(new_keys())
+    keys = {} if exchange.others() or exchange.state_file.exists() else new_keys()
+    exchange.learn({exchange.node_id: [droplet_id, address], **keys})
 
 
 def serve(exchange: Exchange) -> None:
     """Exchange entries until the process is stopped."""
+    exchange.state_file.parent.mkdir(exist_ok=True)
+    if exchange.state_file.exists():  # a reboot has emptied /run
+        exchange.write_files()
     if exchange.node_id:
         join(exchange, int(read_metadata("id")), read_metadata("interfaces/private/0/ipv4/address"))
         exchange.start_server()
@@ -185,7 +196,7 @@ def main(command: str) -> None:
     """Run a command."""
     exchange = Exchange()
     if command == "new-keys":
-        exchange.learn(new_keys())
+        exchange.known.update(new_keys())
         exchange.ask(exchange.known[exchange.node_id][1])
     else:
         {"serve": serve, "leave": leave}[command](exchange)

@@ -15,9 +15,8 @@ from typing import Any, ClassVar, Final
 
 from attrs import field, frozen
 
-from aether_infra.cluster.machine import CONFIG_DIRECTORY
 from aether_infra.cluster.tags import CLUSTER
-from aether_infra.digitalocean.exchange import INTERVAL_SECONDS, KEYS
+from aether_infra.digitalocean.exchange import INTERVAL_SECONDS, METADATA, PORT
 from aether_infra.kubernetes import remote as kubernetes
 from aether_infra.kubernetes.remote_api import ManagedKubernetes
 from aether_infra.remote.access import ClusterAccess
@@ -41,16 +40,34 @@ from aether_infra.remote.teardown import ManagerWorkers, is_manager_worker
 from aether_infra.remote.tunnels import LOOPBACK, Tunnels
 
 DOCTL: Final = Executable("doctl", "https://docs.digitalocean.com/reference/doctl/how-to/install/")
-SHARE_KEYS: Final = f"""\
+NO_KEYS: Final = "has no keys. See `journalctl --unit aether-exchange` on it"
+_CONNECT: Final = f"""\
 python3 - <<'END'
-import runpy, time
-exchange = runpy.run_path("{CONFIG_DIRECTORY}/exchange.py")["Exchange"]()
-exchange.learn({{name: [max(int(time.time()), exchange.known[name][0] + 1), value] for name, value in %r.items()}})
-exchange.ask(exchange.known[exchange.node_id][1])
+import json, socket, sys, time
+from urllib.request import urlopen
+def exchange(entries):
+    address = urlopen("{METADATA}interfaces/private/0/ipv4/address", timeout=10).read().decode()
+    return json.load(urlopen(f"http://{{address}}:{PORT}/", json.dumps(entries).encode(), timeout=10))
+try:
+    keys = {{name: entry for name, entry in exchange({{}}).items() if name.isupper()}}
+except OSError:
+    keys = None
+if not keys:
+    sys.exit(socket.gethostname() + " {NO_KEYS}")
+"""
+"""Reads the keys from a Droplet's running service. Up to 0.8.0, any other use of its script erased its files."""
+READ_KEYS: Final = f"""{_CONNECT}\
+for name, (_, value) in keys.items():
+    print(name + "=" + value)
+END
+"""
+SHARE_KEYS: Final = f"""{_CONNECT}\
+version = max(int(time.time()), max(keys.values())[0] + 1)
+exchange({{name: [version, value] for name, value in %r.items()}})
 time.sleep({2 * INTERVAL_SECONDS + 2})
 END
 """
-"""Passes keys to the exchange service of one Droplet, then waits until the others have polled it."""
+"""Passes keys to the service of one Droplet, then waits until the others have polled it."""
 LOCK_FILE: Final = f"/run/{LOCK}"
 LISTINGS: Final = {
     "digitalocean_kubernetes_cluster": "kubernetes cluster list",
@@ -107,6 +124,8 @@ def _run_on_core_node(droplets: Inventory, script: str) -> str:
             return _run_script(node, script)
         except AccessError as error:
             failure = error
+    if NO_KEYS in str(failure):
+        raise failure
     raise AccessError(f"{failure}. SSH needs management_cidrs and ssh_key_ids in [cloud.digitalocean]")
 
 
@@ -284,7 +303,7 @@ class ExchangedKeys(KeyStore):
 
     def read_generated(self, name: str) -> str:
         """Read a key on a Droplet."""
-        return find_variable(_run_on_core_node(self.droplets, f"cat {KEYS}"), name)
+        return find_variable(_run_on_core_node(self.droplets, READ_KEYS), name)
 
     def write(self, values: Mapping[str, str]) -> None:
         """Share keys among the Droplets."""
