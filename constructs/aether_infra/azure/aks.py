@@ -148,6 +148,7 @@ class AksCluster(AzureCluster):
     """
 
     _COMPUTE_TYPE = ComputeType("azure", "aks", on_kubernetes=True)
+    _idle_timeout_seconds = DEFAULTS.idle_timeout_seconds
 
     @validated(extends=ClusterConstruct, former_names={"system_machines": "system_nodes", "tier": "sku_tier"})
     def __init__(

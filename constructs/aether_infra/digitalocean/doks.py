@@ -122,6 +122,7 @@ class DoksCluster(DigitaloceanCluster):
         problems = find_cidr_problems(
             allowed_cidrs=allowed_cidrs, management_cidrs=management_cidrs, authorized_cidrs=authorized_cidrs
         )
+        self._idle_timeout_seconds = idle_timeout_seconds
         super().__init__(scope, id_, image, problems=problems, **shared)
         self._claim_cluster_name()
         self._record_exposure(
@@ -270,7 +271,7 @@ class DoksCluster(DigitaloceanCluster):
     def _add_pool(self, droplet_size: str) -> KubernetesNodePool:
         """Add the node pool that runs Aether."""
         cluster = self.cluster
-        autoscaled = cluster.min_nodes < cluster.max_nodes
+        autoscaled = cluster.min_nodes < cluster.node_limit
         return KubernetesNodePool(
             self,
             NODE_POOL,
@@ -279,7 +280,7 @@ class DoksCluster(DigitaloceanCluster):
             size=droplet_size,
             auto_scale=autoscaled,
             min_nodes=cluster.min_nodes if autoscaled else None,
-            max_nodes=cluster.max_nodes if autoscaled else None,
+            max_nodes=cluster.node_limit if autoscaled else None,
             node_count=cluster.min_nodes,  # Terraform waits for these before deleting an old pool.
             labels={POOL_LABEL: NODE_POOL},
             tags=list(self.access.tags.values()),

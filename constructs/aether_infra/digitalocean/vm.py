@@ -120,6 +120,7 @@ class VmCluster(DigitaloceanCluster, VmClusterConstruct[Droplet, DropletAutoscal
         **shared: Unpack[VmArguments],
     ) -> None:
         problems = find_volume_problems(data_volume_gib)
+        self._idle_timeout_seconds = idle_timeout_seconds
         super().__init__(scope, id_, image, heap_mib=heap_mib, problems=problems, **shared)
         self._claim_cluster_name()
         self._check_heap(droplet_memory_mib(droplet_size), "droplet_size")
@@ -358,7 +359,7 @@ class VmCluster(DigitaloceanCluster, VmClusterConstruct[Droplet, DropletAutoscal
         cooldown = ceil(max(scaling.scale_in_cooldown_seconds, scaling.scale_out_cooldown_seconds) / 60)
         shortest, longest = COOLDOWN_MINUTES
         config: dict[str, float]
-        if min_workers == cluster.max_workers:
+        if min_workers >= cluster.max_workers:
             config = {"target_number_instances": min_workers}
         else:
             config = {
@@ -371,6 +372,7 @@ class VmCluster(DigitaloceanCluster, VmClusterConstruct[Droplet, DropletAutoscal
             self,
             "workers",
             name=f"{cluster.name}-worker",
+            count=None if cluster.max_workers else 0,
             config=config,
             droplet_template={
                 **self.droplet,

@@ -166,6 +166,8 @@ class GkeCluster(GoogleCluster):
             *find_load_balancer_problems(load_balancer, network, allowed_cidrs, public=public),
             *_find_network_problems(network),
         ]
+        if isinstance(load_balancer, LoadBalancer):
+            self._idle_timeout_seconds = load_balancer.idle_timeout_seconds
         super().__init__(scope, id_, image, secrets=secrets, problems=problems, **shared)
         self._claim_cluster_name()
         self._record_exposure(public=public, allowed_cidrs=allowed_cidrs, authorized_cidrs=authorized_cidrs)

@@ -40,7 +40,12 @@ from aether_infra.gcp.backends import Backends, add_backends
 from aether_infra.gcp.cluster import GoogleCluster, find_load_balancer_problems, internal_network
 from aether_infra.gcp.config import DEFAULT_MACHINE_TYPE, DEFAULTS, MAX_ZONES, GcpConfig
 from aether_infra.gcp.instance_template import LOG_IN, SCRIPTS, add_instance_template, needs_room
-from aether_infra.gcp.load_balancer import HEALTH_CHECK_CIDRS, AnyLoadBalancer, PassthroughLoadBalancer
+from aether_infra.gcp.load_balancer import (
+    HEALTH_CHECK_CIDRS,
+    AnyLoadBalancer,
+    LoadBalancer,
+    PassthroughLoadBalancer,
+)
 from aether_infra.gcp.machine_types import disk_type, memory_mib
 from aether_infra.gcp.network import AnyNetwork, ExistingNetwork, Network
 from aether_infra.gcp.protection import pin_network_name, pin_service_account
@@ -148,6 +153,8 @@ class VmCluster(
                 load_balancer, network, shared.get("allowed_cidrs"), public=shared.get("public")
             ),
         ]
+        if isinstance(load_balancer, LoadBalancer):
+            self._idle_timeout_seconds = load_balancer.idle_timeout_seconds
         super().__init__(scope, id_, image, heap_mib=heap_mib, secrets=secrets, problems=problems, **shared)
         self._claim_cluster_name()
         self._check_heap(memory_mib(machine_type), "machine_type")
@@ -436,7 +443,8 @@ class VmCluster(
             self,
             "workers",
             name=f"{cluster.name}-workers-{UNIQUE_SUFFIX}",
-            base_instance_name=f"{cluster.name}-worker",
+            # A group cannot be resized while it has an autoscaler. Another name replaces it with an empty one.
+            base_instance_name=f"{cluster.name}-{'worker' if cluster.max_workers else 'unused'}",
             version=[ComputeRegionInstanceGroupManagerVersion(instance_template=template)],
             distribution_policy_zones=zones,
             distribution_policy_target_shape="EVEN",
@@ -449,7 +457,7 @@ class VmCluster(
                 "max_unavailable_fixed": 0,
             },
             # A replacement group needs running workers before the load balancer switches to it.
-            target_size=max(cluster.min_workers, 1) if self._scaling else 0,
+            target_size=max(cluster.min_workers, 1) if self._scaling and cluster.max_workers else 0,
             wait_for_instances=True,
             wait_for_instances_status="UPDATED",
             timeouts={"create": "60m", "update": "60m", "delete": "30m"},
@@ -462,6 +470,8 @@ class VmCluster(
 
     def _add_autoscaler(self, group: ComputeRegionInstanceGroupManager, scaling: ScalingConfig) -> None:
         cluster = self.cluster
+        if not cluster.max_workers:
+            return
         ComputeRegionAutoscaler(
             self,
             "autoscaler",

@@ -281,7 +281,7 @@ class OkeCluster(OracleCluster):
             "ocpus": ocpus,
             "memory_gib": memory_gib,
             "image_id": image_id,
-            "autoscaled": bool(self.cluster.max_workers),
+            "autoscaled": self.cluster.can_grow,
         }
         return {spec.name: self._add_pool(spec, system_vm if spec.is_system else node_vm) for spec in specs}
 
@@ -446,7 +446,7 @@ class OkeCluster(OracleCluster):
         compartment = self.compartment
         addons: dict[str, dict[str, str]] = {"CertManager": {}, "KubernetesMetricsServer": {}}
         granted = list(statements)
-        if cluster.max_workers:
+        if cluster.can_grow:
             pods = self._pod_conditions("kube-system", "cluster-autoscaler")
             for owner, needed in (
                 (compartment, AUTOSCALER_PERMISSIONS),

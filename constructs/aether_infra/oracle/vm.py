@@ -164,6 +164,7 @@ class VmCluster(OracleCluster, VmClusterConstruct[CoreInstance, CoreInstancePool
             *find_item_problems("secrets", secrets, OracleConfig.secret_reference),
             *self._find_missing_subnets(network),
         ]
+        self._idle_timeout_seconds = idle_timeout_seconds
         super().__init__(scope, id_, image, heap_mib=heap_mib, secrets=secrets, problems=problems, **shared)
         self._claim_cluster_name(compartment)
         self._check_heap(memory_gib * 1024 if shape.endswith(".Flex") else None, "memory_gib")
@@ -500,7 +501,9 @@ class VmCluster(OracleCluster, VmClusterConstruct[CoreInstance, CoreInstancePool
             ],
             load_balancers=targets or None,
             # The number of workers changes at run time, and Terraform must not reset it.
-            lifecycle=TerraformResourceLifecycle(ignore_changes=["size"]),
+            lifecycle=TerraformResourceLifecycle(
+                ignore_changes=["size"] if self.cluster.max_workers else None
+            ),
             depends_on=after,
         )
 
@@ -508,10 +511,14 @@ class VmCluster(OracleCluster, VmClusterConstruct[CoreInstance, CoreInstancePool
         return group.id
 
     def _add_autoscaler(self, group: CoreInstancePool, scaling: ScalingConfig) -> None:
-        """Scale on the average CPU utilization of all nodes, because an empty pool reports none."""
+        """Scale on the average CPU utilization of the workers, and of the core nodes if workers can relieve them."""
         cluster = self.cluster
+        if not cluster.max_workers:
+            return
         target = scaling.cpu_target_percent
-        names = f"{cluster.name}-node-*|*{cluster.name}-worker*"
+        names = f"*{cluster.name}-worker*"
+        if cluster.release.workers_run_slices:
+            names = f"{cluster.name}-node-*|{names}"
         rules = [
             {
                 "display_name": name,
