@@ -29,6 +29,8 @@ class Routes:
     prometheus_metrics: str = ""
     """One node's metrics in the text format of Prometheus."""
     topology: str = ""
+    roles: str = ""
+    """Whether each node votes (`CORE`) or not. Set only where a new worker votes until the leader demotes it."""
     node_routes: str = ""
     """The application routes that one node knows. Send the request to that node."""
     routes: str = ""
@@ -145,6 +147,7 @@ _ALPHA_ROUTES: Final = Routes(
     metrics="/metrics",
     prometheus_metrics="/metrics/prometheus",
     topology="/cluster/topology",
+    roles="/nodes",
     node_routes="/node/routes",
     routes="/node/routes",
     lifecycles="/nodes/lifecycle",
@@ -168,6 +171,7 @@ _RC1_ROUTES: Final = evolve(
     _ALPHA_ROUTES,
     status="/nodes/status",
     node_status="/nodes/status/{}",
+    roles="",
     node_routes="/nodes/routes/{}",
     routes="/routes",
     lifecycle="/nodes/lifecycle/{}",
