@@ -234,7 +234,8 @@ class AetherWorkload(ClusterConstruct):
         self._protect_core_nodes()
         self._add_disruption_budget("core", "aether-pdb", "1")
         self.deployment: KubernetesResource | None = None
-        if self.cluster.max_workers:
+        if self.cluster.can_grow:
+            autoscaler = autoscaler and bool(self.cluster.max_workers)
             self.deployment = self._add_workers(
                 template("worker", worker_pod or pod or {}), autoscaler=autoscaler
             )
@@ -711,7 +712,9 @@ class AetherWorkload(ClusterConstruct):
         scaling = DataResource(
             self, "worker-scaling", input={"by": "autoscaler" if autoscaler else "manager"}
         )
-        lifecycle: dict[str, Any] = {"ignore_changes": ["spec[0].replicas", *FOREIGN_ANNOTATIONS]}
+        # Without workers, nothing else would scale the Deployment to zero.
+        scaled = ["spec[0].replicas"] if self.cluster.max_workers else []
+        lifecycle: dict[str, Any] = {"ignore_changes": [*scaled, *FOREIGN_ANNOTATIONS]}
         if autoscaler:
             lifecycle["replace_triggered_by"] = [resource_address(scaling)]
         return self._add(

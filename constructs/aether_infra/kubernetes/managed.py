@@ -52,12 +52,12 @@ def plan_node_pools(
     With `protect`, this also adds the guard against removing the spot pool while workers run on it.
     """
     cluster = owner.cluster
-    sizes = {SYSTEM_POOL: (system_size, system_size), NODE_POOL: (cluster.min_nodes, cluster.max_nodes)}
+    sizes = {SYSTEM_POOL: (system_size, system_size), NODE_POOL: (cluster.min_nodes, cluster.node_limit)}
     if spot and cluster.max_workers:
         # The on-demand pool keeps room for the workers, so that they can move between the two pools.
-        sizes[NODE_POOL] = (cluster.core_nodes, cluster.max_nodes)
+        sizes[NODE_POOL] = (cluster.core_nodes, cluster.node_limit)
         sizes[SPOT_POOL] = (cluster.min_workers, cluster.max_workers)
-    if protect and cluster.max_workers:
+    if protect and cluster.can_grow:
         _guard_spot_pool(owner, spot=spot)
     return [PoolSpec(cluster.name, name, *size) for name, size in sizes.items()]
 
