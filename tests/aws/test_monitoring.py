@@ -38,7 +38,7 @@ def evaluate(expression: str, values: dict[str, float | None]) -> float | None:
 )
 def test_alarms_count_running_nodes(synthesize: Any, values: tuple[Any, ...], running: int | None) -> None:
     alarms = synthesize("[cloud.aws]").resources("cloudwatch_metric_alarm").values()
-    counting = [alarm for alarm in alarms if "metric_query" in alarm]
+    counting = [alarm for alarm in alarms if "running core nodes" in str(alarm.get("metric_query"))]
     assert len(counting) == 2
     for alarm in counting:
         metrics = dict(zip(("node_1", "node_2", "node_3"), values, strict=True))
@@ -48,9 +48,27 @@ def test_alarms_count_running_nodes(synthesize: Any, values: tuple[Any, ...], ru
 
 @pytest.mark.parametrize(("workers", "average"), [(None, 60), (20, 50)])
 def test_missing_workers_do_not_lower_the_average(synthesize: Any, workers: int | None, average: int) -> None:
-    policy = synthesize("[cloud.aws]").only("appautoscaling_policy")
+    policy = synthesize("cloud.workers_run_slices = true\n[cloud.aws]").only("appautoscaling_policy")
     metrics = policy["target_tracking_scaling_policy_configuration"]["customized_metric_specification"][
         "metrics"
     ]
     values = {"node_1": 50, "node_2": 60, "node_3": 70, "workers": workers}
     assert evaluate(metrics[-1]["expression"], dict(values)) == average
+
+
+@pytest.mark.parametrize(
+    ("compute", "metric"),
+    [("fargate", "CPUUtilization"), ("ec2", "CPUUtilization"), ("eks", "pod_cpu_utilization_over_pod_limit")],
+)
+def test_saturated_core_nodes_raise_an_alarm(synthesize: Any, compute: str, metric: str) -> None:
+    alarms = synthesize(f'[cloud.aws]\ncompute = "{compute}"').resources("cloudwatch_metric_alarm").values()
+    [alarm] = [each for each in alarms if each["alarm_name"].endswith("core-nodes-saturated")]
+    *nodes, average = alarm["metric_query"]
+    assert {(each["metric"]["metric_name"], each["metric"]["stat"]) for each in nodes} == {
+        (metric, "Average")
+    }
+    assert "set nodes = 5" in alarm["alarm_description"]
+    assert alarm["comparison_operator"] == "GreaterThanThreshold"
+    for percents, fires in (((90, 85, 95), True), ((90, None, 95), True), ((100, 20, 20), False)):
+        values = dict(zip((each["id"] for each in nodes), percents, strict=True))
+        assert (evaluate(average["expression"], values) > alarm["threshold"]) == fires

@@ -13,6 +13,7 @@ import yaml
 from doc_pages import ROOT, blocks
 
 from aether_infra.cli.main import run
+from aether_infra.cluster.saturation import SATURATED_MINUTES, SATURATED_PERCENT
 
 CONFIGURATIONS = [
     each for each in blocks(ROOT / "docs/how-to/monitor.md", "yaml") if "apiVersion" not in each
@@ -161,6 +162,23 @@ def test_a_slow_rolling_update_is_no_risk_until_it_stops(rules: Path) -> None:
         sample["values"] = joined[node] if is_joined else f"{sample['values'].partition('x')[0]}x30"
     quiet = [expect([], minute) for minute in range(MINUTES, 23)]
     check(rules, [case("rolling update", samples, *quiet, expect([AT_RISK], 25))])
+
+
+@pytest.mark.slow
+def test_saturation_has_the_threshold_and_the_delay_of_the_other_alarms(rules: Path) -> None:
+    cases = []
+    for percent, alerts in (
+        (SATURATED_PERCENT - 1, []),
+        (SATURATED_PERCENT + 1, ["AetherCoreNodesSaturated"]),
+    ):
+        samples = list(series("shop", [{}] * 3))
+        for number, value in enumerate([*[percent / 100] * 3, 0]):  # The last one is an idle worker.
+            labels = f'aether_cluster="shop", instance="node-{number}", zone="{number}"'
+            samples.append({"series": f"aether_infra_cpu_utilization{{{labels}}}", "values": f"{value}x20"})
+        cases.append(
+            case(f"{percent}%", samples, expect([], SATURATED_MINUTES - 1), expect(alerts, SATURATED_MINUTES))
+        )
+    check(rules, cases)
 
 
 @pytest.mark.parametrize("block", CONFIGURATIONS, ids=range(len(CONFIGURATIONS)))

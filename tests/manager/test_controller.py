@@ -14,13 +14,15 @@ from hypothesis import strategies as st
 from virtual_time import run
 
 from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.releases import DEFAULT_RELEASE
 from aether_infra.manager.aether import Health
 from aether_infra.manager.cloud import Node
 from aether_infra.manager.controller import ClusterSnapshot, Scaling, decide
 from aether_infra.manager.journal import Operation, Scale
 from aether_infra.manager.observer import Observation
 
-CLUSTER = AetherCluster(name="orders", core_nodes=3, min_nodes=4, max_nodes=10)
+OWN_BUILD = evolve(DEFAULT_RELEASE, workers_run_slices=True)
+CLUSTER = AetherCluster(name="orders", core_nodes=3, min_nodes=4, max_nodes=10, release=OWN_BUILD)
 CORE = [Node(id=f"c{n}", node_id=f"node-{n}", role="core", state="running") for n in (1, 2, 3)]
 
 
@@ -154,3 +156,24 @@ def test_incomplete_listings_do_not_replace_workers() -> None:
             assert demo.workers == before
 
     run(scenario)
+
+
+@pytest.mark.parametrize("scaling", [{}, None], ids=["scaling", "requests only"])
+def test_busy_core_nodes_get_advice_instead_of_forwarding_workers(scaling: dict[str, Any] | None) -> None:
+    async def scenario() -> None:
+        cluster = create_demo_cluster(scaling=scaling, workers_run_slices=False)
+        async with cluster.manager as manager:
+            await asyncio.sleep(30)
+            assert "saturated" not in manager.controller.reason
+            cluster.aether.demand = lambda _: 2.7
+            await asyncio.sleep(600)
+            assert "they use 90% of their CPU. To add capacity, set nodes = 5" in manager.controller.reason
+            assert not cluster.workers
+
+    run(scenario)
+
+
+@pytest.mark.parametrize(("workers", "desired"), [(0, 1), (1, 1), (3, 2)])
+def test_forwarding_workers_approach_the_minimum_on_a_busy_host(workers: int, desired: int) -> None:
+    now = snapshot(*map(worker, range(workers)), cpu=1.0, surplus_seconds=900.0)
+    assert decide(evolve(CLUSTER, release=DEFAULT_RELEASE), Scaling(), now).scale.workers == desired

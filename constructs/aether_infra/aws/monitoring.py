@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Any, Final, Unpack
 
-from attrs import frozen
+from attrs import evolve, frozen
 from cdktf import TerraformStack
 from cdktf_cdktf_provider_aws.cloudwatch_metric_alarm import (
     CloudwatchMetricAlarm,
@@ -16,10 +16,16 @@ from constructs import Construct
 
 from aether_infra.aws.access import NodeAccess
 from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.saturation import SATURATED_MINUTES, SATURATED_PERCENT, advise_scaling
 from aether_infra.terraform.component import Component, MetaArguments, provider_of
 from aether_infra.terraform.signature import validated
 
 PERIOD_SECONDS: Final = 60
+SHARE_OF_LIMIT: Final = {
+    "CPUUtilization": "CPUUtilization",
+    "pod_cpu_utilization": "pod_cpu_utilization_over_pod_limit",
+}
+"""For each CPU metric, the one that is relative to the vCPUs that a node may use, and not to those of a shared host."""
 
 
 @frozen(kw_only=True)
@@ -35,7 +41,7 @@ class Metric:
 
 
 class Alarms(Component):
-    """Alarms for lost core nodes and failed requests.
+    """Alarms for lost or saturated core nodes and failed requests.
 
     A cluster creates these by default. If you create them yourself, yours replace the cluster's.
 
@@ -81,9 +87,27 @@ class Alarms(Component):
                 add("majority-at-risk", message, quorum + 1, 3)
             message = f"fewer than {quorum} of {core} core nodes are running: the cluster has lost its quorum"
             add("majority-lost", message, quorum, 3)
+        if core_metrics and all(metric.name in SHARE_OF_LIMIT for metric in core_metrics.values()):
+            self._add_saturation_alarm(core_metrics)
         if access.load_balancer:
             self._add_request_alarms(access, access.load_balancer.load_balancer.arn_suffix)
         self._finish(access)
+
+    def _add_saturation_alarm(self, core_metrics: Mapping[str, Metric]) -> None:
+        advice = advise_scaling(self.cluster.core_nodes)
+        metrics = {node: evolve(each, name=SHARE_OF_LIMIT[each.name]) for node, each in core_metrics.items()}
+        average = CloudwatchMetricAlarmMetricQuery(
+            id="average", label="average CPU utilization", expression=_average(metrics), return_data=True
+        )
+        self._add(
+            "core-nodes-saturated",
+            f"the core nodes use more than {SATURATED_PERCENT}% of their CPU. To add capacity, {advice}",
+            SATURATED_PERCENT,
+            SATURATED_MINUTES,
+            comparison_operator="GreaterThanThreshold",
+            treat_missing_data="notBreaching",
+            metric_query=[*_query_nodes(metrics, "Average"), average],
+        )
 
     def _add_request_alarms(self, access: NodeAccess, load_balancer: str) -> None:
         cluster = self.cluster
@@ -135,12 +159,15 @@ class Alarms(Component):
         )
 
 
-def _count_running(metrics: Mapping[str, Metric]) -> list[CloudwatchMetricAlarmMetricQuery]:
-    """Metric queries that count the nodes that report data."""
-    ids = {node_id: node_id.replace("-", "_") for node_id in metrics}
-    queries = [
+def _query_id(node_id: str) -> str:
+    return node_id.replace("-", "_")
+
+
+def _query_nodes(metrics: Mapping[str, Metric], statistic: str) -> list[CloudwatchMetricAlarmMetricQuery]:
+    """A metric query for each node, as the input of an expression."""
+    return [
         CloudwatchMetricAlarmMetricQuery(
-            id=ids[node_id],
+            id=_query_id(node_id),
             label=node_id,
             return_data=False,
             metric={
@@ -148,30 +175,41 @@ def _count_running(metrics: Mapping[str, Metric]) -> list[CloudwatchMetricAlarmM
                 "metric_name": metric.name,
                 "dimensions": dict(metric.dimensions),
                 "period": PERIOD_SECONDS,
-                "stat": "SampleCount",
+                "stat": statistic,
             },
         )
         for node_id, metric in metrics.items()
     ]
+
+
+def _count_running(metrics: Mapping[str, Metric]) -> list[CloudwatchMetricAlarmMetricQuery]:
+    """Metric queries that count the nodes that report data."""
     # `FILL` would turn a minute that has not been reported yet into "no node is up". Without it, such a minute has no
     # data, and the alarm evaluates earlier ones. If none has data, that counts as breaching.
-    expression = _count_reporting(ids.values())
+    expression = _count_reporting(metrics)
     total = CloudwatchMetricAlarmMetricQuery(
         id="running", label="running core nodes", expression=expression, return_data=True
     )
-    return [*queries, total]
+    return [*_query_nodes(metrics, "SampleCount"), total]
 
 
-def _count_reporting(ids: Iterable[str]) -> str:
+def _count_reporting(node_ids: Iterable[str]) -> str:
     """An expression for the number of metrics that have a positive value."""
-    return f"SUM([{','.join(f'IF({id_}>0,1,0)' for id_ in ids)}])"
+    return f"SUM([{','.join(f'IF({_query_id(each)}>0,1,0)' for each in node_ids)}])"
+
+
+def _average(node_ids: Iterable[str]) -> str:
+    """An expression for the average of the metrics that have a value."""
+    # `AVG` counts a missing value as 0, such as that of a group without workers. Source:
+    # https://docs.aws.amazon.com/AmazonCloudWatch/latest/monitoring/using-metric-math.html (as of 2026-12).
+    return f"SUM(METRICS())/{_count_reporting(node_ids)}"
 
 
 def average_cpu(metrics: Mapping[str, Metric]) -> dict[str, Any]:
-    """A scaling policy's `customized_metric_specification` for the average CPU of the core nodes and the workers."""
+    """A scaling policy's `customized_metric_specification` for the average CPU of nodes or groups."""
     queries = [
         {
-            "id": node_id.replace("-", "_"),
+            "id": _query_id(node_id),
             "returnData": False,
             "metricStat": {
                 "stat": "Average",
@@ -186,7 +224,4 @@ def average_cpu(metrics: Mapping[str, Metric]) -> dict[str, Any]:
         }
         for node_id, metric in metrics.items()
     ]
-    # `AVG` counts a missing value as 0, such as that of a group without workers. Source:
-    # https://docs.aws.amazon.com/AmazonCloudWatch/latest/monitoring/using-metric-math.html (as of 2026-12).
-    expression = f"SUM(METRICS())/{_count_reporting(node_id.replace('-', '_') for node_id in metrics)}"
-    return {"metrics": [*queries, {"id": "average", "expression": expression, "returnData": True}]}
+    return {"metrics": [*queries, {"id": "average", "expression": _average(metrics), "returnData": True}]}

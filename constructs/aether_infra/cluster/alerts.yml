@@ -90,6 +90,17 @@ groups:
         annotations:
           summary: "{{ $labels.application }} does not run on {{ $labels.aether_cluster }}"
           description: Run aether-infra app list and aether-infra logs to see which slice does not start.
+      - alert: AetherCoreNodesSaturated
+        expr: |
+          avg by (aether_cluster, namespace, cluster, environment, region, project_id) (
+            aether_infra_cpu_utilization and aether_infra:core_node_joined == 1
+          ) > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The core nodes of {{ $labels.aether_cluster }} are saturated"
+          description: To add capacity, set nodes = 5 or 7 in [cluster], or give each node more vCPUs. See aether-infra docs scale.
       - alert: AetherStorageUnwritable
         expr: aether_infra_storage_writable == 0
         for: 2m

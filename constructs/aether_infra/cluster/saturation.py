@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+import re
+from collections.abc import Collection, Mapping
 from statistics import fmean
 from typing import Final
 
@@ -12,6 +13,20 @@ SATURATED_PERCENT: Final = 80
 """The core nodes are saturated while their average CPU utilization is higher."""
 SATURATED_MINUTES: Final = 10
 """How long an alarm waits, so that it ignores a burst or a starting JVM."""
+PROBE_KEY: Final = "aether-infra.probe."
+"""Precedes a core node's id in the cluster's dynamic configuration. Its supervisor writes `TIME [PERCENT]` there."""
+
+
+def parse_utilizations(overrides: Mapping[str, object]) -> dict[str, float]:
+    """The CPU utilization of each core node's container, from 0 to 1. A stopped node keeps its last one.
+
+    Aether's own `cpu.usage` is no substitute, because it is the load average of the host.
+    """
+    return {
+        key.removeprefix(PROBE_KEY): min(int(report[1]) / 100, 1.0)
+        for key, value in overrides.items()
+        if key.startswith(PROBE_KEY) and (report := re.fullmatch(r"\d+ (\d{1,9})", str(value)))
+    }
 
 
 def describe_saturation(utilizations: Collection[float], core_nodes: int) -> str:

@@ -16,6 +16,7 @@ from attrs import field, frozen
 
 from aether_infra.cluster.dialects import DIALECTS, Dialect
 from aether_infra.cluster.releases import Release
+from aether_infra.cluster.saturation import parse_utilizations
 from aether_infra.errors import AetherInfraError
 from aether_infra.manager.cloud import Node
 
@@ -51,7 +52,9 @@ class Health:
     leader: str = ""
     """The leader according to the ready core nodes; empty if there is none or they disagree."""
     cpu: Mapping[str, float] = field(factory=dict)
-    """CPU utilization of each node, from 0 to 1."""
+    """Load of each node, from 0 to 1: its value in `core_cpu`, or else its host's load average per vCPU."""
+    core_cpu: Mapping[str, float] = field(factory=dict)
+    """CPU utilization of the container of each ready core node whose supervisor reports it."""
     supports_draining: bool = False
     """Whether a core node can be drained and activated again. In later releases a drain stops the process."""
 
@@ -70,7 +73,7 @@ class Health:
 
     @property
     def serving(self) -> frozenset[str]:
-        """Nodes that run applications: ready core nodes, and live workers that have joined the cluster."""
+        """Nodes that accept requests: ready core nodes, and live workers that have joined the cluster."""
         return (self.ready | (self.live & self.listed)) - self.drained
 
 
@@ -145,6 +148,7 @@ class AetherClient:
         states = _lifecycle_states(await self._query(dialects, "lifecycles"))
         slices = await self._query(dialects, "slices") if "DRAINING" in states.values() else []
         ready = frozenset(node.node_id for node in members.ready)
+        core_cpu = _reported_cpu(await self._query(dialects, "config_overrides"), ready)
         return Health(
             ready=ready,
             # A node that responds and is a member of the cluster is alive, even if its health check has moved.
@@ -154,7 +158,8 @@ class AetherClient:
             lifecycle=states,
             idle=_find_idle(states, ready, slices),
             leader=members.leader,
-            cpu=_cpu_by_node(metrics),
+            cpu=_cpu_by_node(metrics) | core_cpu,
+            core_cpu=core_cpu,
             supports_draining=self._supports_draining(dialects.values()),
         )
 
@@ -349,6 +354,11 @@ def _is_idle(
         for instances in placements
         if node_id in instances
     )
+
+
+def _reported_cpu(overrides: Iterable[Any], ready: Collection[str]) -> dict[str, float]:
+    reports = [parse_utilizations(each) for each in overrides if isinstance(each, dict)]
+    return {node_id: cpu for report in reports for node_id, cpu in report.items() if node_id in ready}
 
 
 def _cpu_by_node(metrics: Iterable[Any]) -> dict[str, float]:

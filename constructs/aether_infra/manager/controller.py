@@ -13,7 +13,9 @@ from typing import Final
 from attrs import define, evolve, field, frozen
 
 from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.saturation import describe_saturation
 from aether_infra.errors import AetherInfraError
+from aether_infra.manager.aether import Health
 from aether_infra.manager.cloud import Node
 from aether_infra.manager.journal import Journal, Operation, Scale
 from aether_infra.manager.observer import Observation, Observer, call_cloud
@@ -168,6 +170,8 @@ def _find_reason_to_pause(cluster: AetherCluster, observation: Observation, crea
 
 def workers_for_load(cluster: AetherCluster, scaling: Scaling, observation: Observation) -> int | None:
     """The number of workers that brings utilization to the target; None if any node's load is unknown."""
+    if not cluster.release.workers_run_slices:
+        return cluster.min_workers  # More would relieve no core node.
     health = observation.health
     if not health.serving or not health.serving <= health.cpu.keys():
         return None
@@ -181,7 +185,6 @@ def _scale_for_load(  # noqa: PLR0911 - one return per rule
 ) -> tuple[Scale, str]:
     """Compute the desired number of workers, and the reason for it."""
     scale = now.scale
-    health = now.observation.health
     if not scale.workers and not scale.automatic:
         return scale, "The number of workers is set manually to 0."
     workers = clamp_workers(cluster, scale.workers)
@@ -193,9 +196,8 @@ def _scale_for_load(  # noqa: PLR0911 - one return per rule
     needed = workers_for_load(cluster, scaling, now.observation)
     if needed is None:
         return scale, f"The load is unknown, so the cluster keeps {_workers(workers)}."
-    average = sum(health.cpu[node_id] for node_id in health.serving) / len(health.serving)
-    load = f"The average load is {average:.0%} (target {scaling.cpu_target:.0%})"
-    if average > scaling.cpu_target * (1 + scaling.tolerance) and needed > workers:
+    load, is_high = _assess_load(cluster, scaling, now.observation.health)
+    if is_high and needed > workers:
         if now.seconds_since_scale_out < scaling.scale_out_seconds:
             return scale, f"{load}. It needs {_workers(needed)}, but the scale-out cooldown has not expired."
         return evolve(scale, workers=needed), f"{load}, so the cluster needs {_workers(needed)}."
@@ -203,6 +205,15 @@ def _scale_for_load(  # noqa: PLR0911 - one return per rule
         workers -= 1
         return evolve(scale, workers=workers), f"{load}, so the cluster needs only {_workers(workers)}."
     return scale, f"{load}, so the cluster keeps {_workers(workers)}."
+
+
+def _assess_load(cluster: AetherCluster, scaling: Scaling, health: Health) -> tuple[str, bool]:
+    """The start of a decision's reason, and whether the load calls for more workers."""
+    if not cluster.release.workers_run_slices:
+        return "Workers only forward requests", False
+    average = sum(health.cpu[node_id] for node_id in health.serving) / len(health.serving)
+    is_high = average > scaling.cpu_target * (1 + scaling.tolerance)
+    return f"The average load is {average:.0%} (target {scaling.cpu_target:.0%})", is_high
 
 
 def _find_problem(node: Node, scaling: Scaling, now: ClusterSnapshot) -> str:
@@ -278,19 +289,25 @@ class Controller:
         observation = await self._observer.observe()
         try:
             if self._scaling is None:
-                self.reason = "The manager does not scale this cluster's workers."
+                self._explain("The manager does not scale this cluster's workers.", observation)
             else:
                 await self._scale(self._scaling, observation)
         finally:  # Earlier operations must progress even if a new one cannot be submitted.
             await self._operations.converge(observation)
 
+    def _explain(self, reason: str, observation: Observation) -> None:
+        """Publish the reason for a decision, followed by advice if the core nodes are saturated."""
+        saturation = describe_saturation(observation.health.core_cpu.values(), self._cluster.core_nodes)
+        reason = f"{reason} {saturation}".strip()
+        if reason != self.reason:
+            log.log(logging.WARNING if saturation else logging.INFO, "%s", reason)
+            self.reason = reason
+
     async def _scale(self, scaling: Scaling, observation: Observation) -> None:
         """Update the desired number of workers, and submit the operations that reach it."""
         snapshot = self._take_snapshot(scaling, observation)
         decision = decide(self._cluster, scaling, snapshot)
-        if decision.reason != self.reason:
-            log.info("%s", decision.reason)
-            self.reason = decision.reason
+        self._explain(decision.reason, observation)
         if decision.scale != snapshot.scale:
             if decision.scale.workers > snapshot.scale.workers:
                 self._scaled_out_at = observation.at

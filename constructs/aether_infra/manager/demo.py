@@ -1,7 +1,8 @@
 """An in-memory cloud and Aether cluster, for `serve --demo` and for tests.
 
 The nodes respond like real 1.0.0-alpha nodes, which `tests/integration/manager/test_real_nodes.py` verifies. In
-particular, peers keep listing a dead node, and keep reporting a dead leader, for up to a minute.
+particular, peers keep listing a dead node, and keep reporting a dead leader, for up to a minute. Unlike real workers,
+these share the load, as those of a build with `workers_run_slices` would.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ import httpx
 from attrs import define, field
 
 from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.saturation import PROBE_KEY
 from aether_infra.cluster.tags import Role
 from aether_infra.manager.cloud import CloudError, DnsRecord, Node, NodeSpec, NodeState
 from aether_infra.manager.controller import Scaling
@@ -205,6 +207,10 @@ class DemoAether(httpx.AsyncBaseTransport):
                 return 200, {}  # Nodes omit empty lists.
             case "GET", ["metrics"]:
                 return 200, {"load": {each.node_id: self._load(each) for each in nodes}}
+            case "GET", ["config", "overrides"]:  # The supervisors write these keys.
+                return 200, {
+                    PROBE_KEY + each.node_id: f"0 {100 * self._cpu(each):.0f}" for each in with_state
+                }
             case "GET", ["slices"]:
                 instances = [{"nodeId": each.node_id, "state": "ACTIVE"} for each in with_state]
                 slices = [{"artifact": "demo", "instances": instances}] if self.application else []
@@ -283,9 +289,12 @@ class DemoAether(httpx.AsyncBaseTransport):
             "leader": leader,
         }
 
-    def _load(self, node: Instance) -> dict[str, float]:
+    def _cpu(self, node: Instance) -> float:
         busy = [each for each in self._alive() if each.registered]
-        cpu = min(1.0, self.demand(self.cloud.clock()) / len(busy)) if node in busy else 0.01
+        return min(1.0, self.demand(self.cloud.clock()) / len(busy)) if node in busy else 0.01
+
+    def _load(self, node: Instance) -> dict[str, float]:
+        cpu = self._cpu(node)
         return {"heap.used": 5e7, "cpu.usage": cpu, "heap.max": 2e8, "heap.usage": 0.25, "mgmt.port": 8080.0}
 
     def _state(self, node: Instance) -> dict[str, Any]:
@@ -325,7 +334,13 @@ def create_demo_manager() -> RuntimeManager:
     cloud = DemoCloud(AetherCluster(name="demo", **sizes))
     started_at = time.monotonic()
     return create_manager(
-        {"provider": "demo", "region": "in memory", "cluster_name": "demo", **sizes},
+        {
+            "provider": "demo",
+            "region": "in memory",
+            "cluster_name": "demo",
+            "workers_run_slices": True,
+            **sizes,
+        },
         cloud,
         ":memory:",
         api_key=API_KEY,

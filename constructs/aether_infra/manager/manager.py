@@ -35,6 +35,7 @@ class RuntimeSettings:
     """Includes the core nodes, as does `max_nodes`."""
     max_nodes: int
     release: str = DEFAULT_RELEASE.name
+    workers_run_slices: bool = False
     ports: Mapping[str, int] = field(factory=dict)
     scaling: Mapping[str, float] | None = None
     """The `[cloud.scaling]` table; None if the cloud's autoscaler scales the workers."""
@@ -145,7 +146,7 @@ def _describe_cluster(settings: RuntimeSettings) -> AetherCluster:
         core_nodes=settings.core_nodes,
         min_nodes=settings.min_nodes,
         max_nodes=settings.max_nodes,
-        release=release,
+        release=evolve(release, workers_run_slices=settings.workers_run_slices),
         ports=Ports(**_known_fields(Ports, settings.ports)),
     )
 

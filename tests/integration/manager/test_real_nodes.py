@@ -47,7 +47,7 @@ def nodes(tmp_path: Path) -> Iterator[RealNodes]:
 def manage(nodes: RealNodes, **settings: Any) -> RuntimeManager:
     transport = LoopbackTransport(nodes)
     return create_manager(
-        runtime(CLUSTER),
+        runtime(CLUSTER) | {"workers_run_slices": True},  # Otherwise no load would add a worker.
         nodes,
         ":memory:",
         api_key=OPERATOR_KEY,
