@@ -48,7 +48,6 @@ cluster = FargateCluster(
     image="ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha",
     network=network,
     public=True,
-    max_nodes=6,
     execute_command=True,  # the CLI tunnels to the management API through ECS Exec
     protect=protect,
     environment={"INVOICE_BUCKET": bucket.bucket},

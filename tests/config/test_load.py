@@ -55,8 +55,14 @@ def test_loading_needs_no_cdktf_and_no_cloud_sdk() -> None:
 @pytest.mark.parametrize(
     ("cluster", "aws", "expected"),
     [
-        ("", "", (3, 3, 10)),
-        ("nodes = 5", "", (5, 5, 10)),
+        ("", "", (3, 3, 3)),
+        ("nodes = 5", "", (5, 5, 5)),
+        ("", "min_nodes = 5", (5, 5, 5)),
+        ("", "spot = false", (3, 3, 3)),
+        ("", "spot = true", (3, 3, 10)),
+        ("", "[cloud.scaling]\ncpu_target_percent = 60", (3, 3, 10)),
+        ("", '[cloud.manager]\nenabled = true\nimage = "manager:1"', (3, 3, 10)),
+        ("", "[cloud]\nworkers_run_slices = true", (3, 3, 10)),
         ("", "min_nodes = 6", (5, 6, 10)),
         ("", "min_nodes = 12", (7, 12, 12)),
         ("nodes = 3", "max_nodes = 3", (3, 3, 3)),

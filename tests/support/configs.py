@@ -8,6 +8,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import tomli_w
+
+from aether_infra.clouds import SECTIONS
 
 ROOT = Path(__file__).parents[2]
 
@@ -19,6 +22,15 @@ def weekly_except(in_ci: Collection[str], configs: Iterable[str | Path]) -> list
         for each in configs
         for name in [Path(each).name.removesuffix(".toml")]
     ]
+
+
+def with_workers(config: str | Path, **keys: Any) -> str:
+    """A configuration (a path, or TOML) with one to seven workers. `keys` are also set in the cloud's table."""
+    tables = tomllib.loads(config.read_text(encoding="utf-8") if isinstance(config, Path) else config)
+    core_nodes = tables.get("cluster", {}).get("nodes", 3)
+    for cloud in tables["cloud"].keys() & SECTIONS.keys():
+        tables["cloud"][cloud] |= {"min_nodes": core_nodes + 1, "max_nodes": core_nodes + 7, **keys}
+    return tomli_w.dumps(tables)
 
 
 def configs_of(cloud: str) -> list[Path]:

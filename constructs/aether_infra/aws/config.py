@@ -127,6 +127,7 @@ class AwsConfig(CloudSection):
 
     cloud: ClassVar = "aws"
     kubernetes: ClassVar = "eks"
+    scales_to_zero: ClassVar = ("fargate", "ec2")
     icons: ClassVar = {
         "cloud": "aws/aws.png",
         "fargate": "aws/compute/fargate.png",
@@ -523,7 +524,7 @@ class AwsConfig(CloudSection):
         if self.zones:
             free = IPv4Network(self.vpc_cidr).num_addresses // SUBNETS - RESERVED_PER_SUBNET
             capacity = len(self.zones) * free // (ADDRESSES_PER_EKS_NODE if eks else 1)
-            nodes = self.max_nodes + (EXTRA_EKS_NODES if eks else 0)
+            nodes = self.node_limit + (EXTRA_EKS_NODES if eks else 0)
             reason = f"each subnet has {free} free addresses"
             yield from self.check_capacity("vpc_cidr", capacity, nodes, reason)
 
@@ -557,7 +558,7 @@ class AwsConfig(CloudSection):
             return
         if self.egress_cidrs:
             yield self.problem("egress_cidrs", 'cannot be reached with nat = "none"', "remove one of them")
-        grows = self.compute == "eks" and self.max_nodes > self.min_nodes
+        grows = self.compute == "eks" and self.node_limit > self.min_nodes
         if grows and not self.can_pull_autoscaler:
             message = f'cannot be pulled with nat = "none": {show(self.autoscaler_image)}'
             hint = f"push {self.default_autoscaler_image} to ECR in {self.region}, and use that copy"

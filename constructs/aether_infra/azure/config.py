@@ -126,6 +126,7 @@ class AzureConfig(CloudSection):
 
     cloud: ClassVar = "azure"
     kubernetes: ClassVar = "aks"
+    scales_to_zero: ClassVar = ("vm",)
     icons: ClassVar = {
         "cloud": "azure/azure.png",
         "vm": "azure/compute/vm.png",
@@ -348,7 +349,7 @@ class AzureConfig(CloudSection):
         if aks:
             names += ["pod_cidr", "service_cidr"]
         yield from self.check_ranges(*names, reserved=(RESERVED + RESERVED_BY_AKS) if aks else RESERVED)
-        nodes = self.max_nodes + (self.system_nodes + SURGE_NODES if aks else 0)
+        nodes = self.node_limit + (self.system_nodes + SURGE_NODES if aks else 0)
         if not self.subnet_id:
             capacity = IPv4Network(self.vpc_cidr).num_addresses // SUBNETS - RESERVED_PER_SUBNET
             yield from self.check_capacity(

@@ -15,12 +15,11 @@ from attrs import field, frozen
 
 from aether_infra.cli.options import FILE, cloud_option, config_option, load_one, output_option
 from aether_infra.clouds import CLOUDS
-from aether_infra.cluster.cluster import AetherCluster, spread
+from aether_infra.cluster.cluster import AetherCluster, describe_workers, spread
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.keys import keys_of
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import MissingExtraError
-from aether_infra.plural import count
 
 SERVICES = {"registry": "image registry", "secret_store": "API keys", "logs": "logs", "dns": "DNS"}
 """Labels of the managed services that are drawn next to the network, by icon name."""
@@ -89,12 +88,10 @@ def draw(section: CloudSection) -> Diagram:
 def _draw_workers(diagram: Diagram, section: CloudSection, cluster: AetherCluster) -> list[Box]:
     if not cluster.max_workers:
         return []
-    label = count(cluster.max_workers, "worker")
-    if cluster.min_workers != cluster.max_workers:
-        label = f"{cluster.min_workers} to {label}"
+    label = describe_workers(cluster)
     if getattr(section, "spot", False):
         label += "\non spot capacity"
-    diagram.arrows.append(Arrow(CORE, WORKERS, f"{cluster.ports.cluster}"))
+    diagram.arrows.append(Arrow(WORKERS, CORE, f"{cluster.ports.cluster}"))
     return [Box("workers", label, section.icons.get(section.compute, ""))]
 
 

@@ -11,6 +11,7 @@ from cattrs import unstructure
 from aether_infra.cli.options import config_option, date_option, json_option, load_files
 from aether_infra.cli.terminal import print_json
 from aether_infra.clouds import SECTIONS
+from aether_infra.cluster.cluster import describe_workers
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.show import show_config, with_defaults
 from aether_infra.progress import report
@@ -54,7 +55,7 @@ def summarize(config: AetherConfig, today: date) -> None:
     report(f"{config.source}: valid, cluster {config.cluster.name}")
     for name, section in config.sections.items():
         place = f"{section.compute} in {section.region}" if section.region else section.compute
-        nodes = f"{section.core_nodes} core nodes, {section.min_nodes} to {section.max_nodes} nodes"
+        nodes = f"{section.core_nodes} core nodes, {describe_workers(config.aether_cluster(section))}"
         report(f"  {name}: {place}, {nodes}")
     for warning in (*config.warnings, *config.expiry_warnings(today)):
         report(f"  warning: {warning}")

@@ -24,6 +24,7 @@ from aether_infra.cluster.supervisor import (
 )
 from aether_infra.cluster.supervisor.minify import minify_shell
 from aether_infra.compat.deprecated import AetherClusterShims
+from aether_infra.plural import count
 
 CORE_NODES: Final = (3, 5, 7)
 """Allowed numbers of core nodes. An even number tolerates no more failures, and more than 7 slow down consensus."""
@@ -414,6 +415,12 @@ class AetherCluster(AetherClusterShims):
         Unlike `traffic_check`, it passes while the node is waiting for a new cluster to reach its quorum.
         """
         return TrafficCheck(port=self.ports.health, path="/ready")
+
+
+def describe_workers(cluster: AetherCluster) -> str:
+    """The number of workers in words, such as `no workers` or `1 to 7 workers`."""
+    most = count(cluster.max_workers, "worker") if cluster.max_workers else "no workers"
+    return most if cluster.min_workers == cluster.max_workers else f"{cluster.min_workers} to {most}"
 
 
 def spread(node_ids: Sequence[str], zones: Sequence[str]) -> dict[str, str]:

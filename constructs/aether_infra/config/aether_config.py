@@ -87,6 +87,7 @@ class AetherConfig(SharedTables):
             retiring_nodes=self.cloud.retiring_nodes,
             min_nodes=section.min_nodes,
             max_nodes=section.max_nodes,
+            reserved_nodes=section.reserved_nodes,
             release=self.release,
             ports=Ports(management=ports.management, cluster=ports.cluster, application=self.app_http.port),
             health=self.cloud.health,

@@ -16,6 +16,7 @@ from aether_infra.cluster.api_keys import KEY_VARIABLES
 from aether_infra.cluster.cluster import RESERVED_VARIABLES
 from aether_infra.cluster.networks import ANYWHERE, is_private
 from aether_infra.cluster.releases import DEFAULT_IMAGE, MOVING_TAG, OFFICIAL_IMAGE, release_of_image
+from aether_infra.cluster.saturation import advise_scaling
 from aether_infra.config.cloud import MEASURED_START_SECONDS, warn_of_mutable_tag
 from aether_infra.config.cluster_facts import (
     APPLICATION_MODE,
@@ -27,6 +28,7 @@ from aether_infra.config.cluster_facts import (
 from aether_infra.config.keys import rules_of, warning
 from aether_infra.config.problems import join_path, join_words, show, walk
 from aether_infra.errors import Problem
+from aether_infra.plural import count
 
 REDACTED: Final = re.compile("password|secret|key|token", re.IGNORECASE)
 """The management API redacts a setting only if its path contains one of these words."""
@@ -79,6 +81,19 @@ def _warn_of_preview(facts: ClusterFacts) -> Iterator[Problem]:
         )
         hint = "see `aether-infra docs releases`"
         yield Problem("cluster.version" if facts.has_version else "cloud.image", message, hint)
+
+
+@warning
+def _warn_of_forwarding_workers(facts: ClusterFacts) -> Iterator[Problem]:
+    cluster = facts.cluster
+    if cluster.max_workers and not cluster.release.workers_run_slices:
+        message = (
+            f"allows {count(cluster.max_workers, 'worker')}, but workers of Aether {cluster.release.name} only "
+            "forward requests to the core nodes, so none is added when those are busy"
+        )
+        yield Problem(
+            facts.path("max_nodes"), message, f"to add capacity, {advise_scaling(cluster.core_nodes)}"
+        )
 
 
 @warning

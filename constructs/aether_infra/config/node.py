@@ -89,8 +89,8 @@ class ClusterConfig(Table):
     )
     """Name of the cluster. It is part of every resource name, so changing it replaces the cluster."""
     nodes: int | None = key(None, choice(*CORE_NODES))
-    """Number of core nodes. They vote, and the cluster is available only while a quorum of them is running. Default:
-    the largest of 3, 5 and 7 that does not exceed `min_nodes`."""
+    """Number of core nodes. They run the applications and vote, and the cluster is available only while a quorum of
+    them is running. Default: the largest of 3, 5 and 7 that does not exceed `min_nodes`."""
     version: str | None = key(None, VERSION)
     """Aether version in the image, which determines the health checks and available features. Default: the tag of an
     official Aether image, otherwise 1.0-alpha."""

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from aether_infra.cluster.releases import DEFAULT_IMAGE, find_release, release_of_image
+from aether_infra.cluster.saturation import advise_scaling
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.cluster_facts import APPLICATION_MODE, MANAGEMENT_MODE, read_mode
 from aether_infra.config.keys import rule, warning
@@ -101,4 +102,4 @@ def _warn_of_missing_workers(config: AetherConfig) -> Iterator[Problem]:
             message = f"is limited to {core}: Aether {config.release.name} supports only core nodes"
             if config.release.fresh_ids:
                 message += ", unless one of its own compute providers creates the workers"
-            yield section.problem(name, message, f"for workers, use cloud.image = {show(DEFAULT_IMAGE)}")
+            yield section.problem(name, message, f"to add capacity, {advise_scaling(core)}")

@@ -54,6 +54,8 @@ class CloudSection(Table):
     """Whether the load balancer also terminates TLS for the management API."""
     manager_uses_vm: ClassVar[bool] = True
     """Whether the runtime manager runs on a VM if the nodes do. Otherwise it always runs in a container."""
+    scales_to_zero: ClassVar[tuple[str, ...]] = ()
+    """The compute types whose autoscaler accepts a maximum of zero workers."""
     ignored_if_unused: ClassVar[tuple[str, ...]] = ()
     """Keys that cause only a warning, not an error, if the compute type does not use them."""
     unsupported_keys: ClassVar[Mapping[str, str]] = {}
@@ -84,9 +86,11 @@ class CloudSection(Table):
     compute: str = key("")
     """Compute type that runs the nodes. Default: see the table of each cloud."""
     min_nodes: int = key(lambda section: section.config.cluster.nodes or CORE_NODES[0], number(3, 1000))
-    """Minimum number of nodes, including core nodes. Default: the number of core nodes."""
-    max_nodes: int = key(lambda section: max(section.min_nodes, DEFAULT_MAX_NODES), number(3, 1000))
-    """Maximum number of nodes, including core nodes. Default: 10, or `min_nodes` if that is higher."""
+    """Minimum number of nodes, including core nodes. The others are workers. Default: the number of core nodes."""
+    max_nodes: int = key(lambda section: section.default_max_nodes, number(3, 1000))
+    """Maximum number of nodes, including core nodes. Workers only forward requests, so they add no capacity.
+    Default: the number of core nodes. If `min_nodes`, `spot`, `[cloud.scaling]`, `workers_run_slices` or the manager
+    asks for workers, it is 10, or `min_nodes` if that is higher."""
     allowed_cidrs: tuple[str, ...] = key((ANYWHERE,), list_of(network()))
     """CIDR ranges that can reach the applications."""
     management_cidrs: tuple[str, ...] = key((), list_of(network()))
@@ -140,6 +144,29 @@ class CloudSection(Table):
     def core_nodes(self) -> int:
         """Number of core nodes."""
         return self.config.cluster.nodes or max(nodes for nodes in CORE_NODES if nodes <= self.min_nodes)
+
+    @property
+    def default_max_nodes(self) -> int:
+        """The default of `max_nodes`, which allows workers only if another key asks for them."""
+        asks_for_workers = (
+            self.min_nodes > self.core_nodes
+            or getattr(self, "spot", False)
+            or self.config.raw_value("cloud.scaling")
+            or self.has_manager
+            or self.config.release.workers_run_slices
+        )
+        return max(self.min_nodes, DEFAULT_MAX_NODES) if asks_for_workers else self.core_nodes
+
+    @property
+    def reserved_nodes(self) -> int:
+        """Number of nodes that a file without any worker setting keeps room for; 0 for other files."""
+        is_unspecified = self.max_nodes == self.core_nodes and not self.has_key("max_nodes")
+        return DEFAULT_MAX_NODES if is_unspecified and self.config.release.workers else 0
+
+    @property
+    def node_limit(self) -> int:
+        """Number of nodes that the network and the node pools need room for."""
+        return max(self.max_nodes, self.reserved_nodes)
 
     @property
     def response_timeout_seconds(self) -> int:
@@ -246,8 +273,9 @@ class CloudSection(Table):
                 paths.append(path)
         message = f"has no effect with compute = {show(self.compute)} on {self.cloud}"
         yield from (Problem(path, message, "remove it") for path in paths)
-        if getattr(self, "spot", False) and self.max_nodes == self.core_nodes:
-            yield self.problem("spot", "has no effect without workers", "increase max_nodes, or remove it")
+        for path in (self.path("spot"), "cloud.workers_run_slices"):
+            if self.config.raw_value(path) and self.max_nodes == self.core_nodes:
+                yield Problem(path, "has no effect without workers", "increase max_nodes, or remove it")
 
     def find_unused_cooldown(self) -> Iterator[Problem]:
         """Yield a warning for the shorter cooldown, for a cloud whose VM autoscaler has only one."""

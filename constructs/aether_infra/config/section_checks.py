@@ -32,10 +32,10 @@ def _check_numbers(section: CloudSection) -> Iterator[Problem]:
     core = section.core_nodes
     if section.min_nodes < core:
         message = f"must be at least cluster.nodes ({core}), got {section.min_nodes}"
-        yield section.problem("min_nodes", message)
+        yield section.problem("min_nodes", message, "remove it, or increase it")
     elif section.max_nodes < section.min_nodes:
         message = f"must be at least min_nodes ({section.min_nodes}), got {section.max_nodes}"
-        yield section.problem("max_nodes", message)
+        yield section.problem("max_nodes", message, "remove it, or increase it")
 
 
 @rule
@@ -253,7 +253,9 @@ def _warn_of_plain_http(section: CloudSection) -> Iterator[Problem]:
 def _warn_of_minimum_worker(section: CloudSection) -> Iterator[Problem]:
     core = section.core_nodes
     scaled = section.in_kubernetes and not section.config.cloud.manager.enabled and section.max_nodes > core
-    if scaled and section.min_nodes == core and section.has_key("min_nodes"):
+    # Workers that only forward requests have a warning of their own, which advises against all of them.
+    are_useful = section.config.release.workers_run_slices
+    if scaled and are_useful and section.min_nodes == core and section.has_key("min_nodes"):
         message = (
             "allows zero workers, but Kubernetes always runs one because it scales on the workers' CPU load"
         )

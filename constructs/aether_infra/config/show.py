@@ -16,10 +16,14 @@ from aether_infra.errors import ConfigError
 
 def with_defaults(config: AetherConfig, sections: SectionClasses) -> tuple[dict[str, Any], frozenset[str]]:
     """Return a file's tables with every default that has an effect added, and the paths of those defaults."""
+    # Writing these keys would ask for workers, or take away the node pools' room.
+    unset = [each.path("max_nodes") for each in config.sections.values() if each.reserved_nodes]
+    if unset:
+        unset.append("cloud.scaling.")
     defaults = {
         path: list(value) if isinstance(value, tuple) else value
         for path, value in config.every_value()
-        if value is not None and not config.has_key(path)
+        if value is not None and not config.has_key(path) and not path.startswith(tuple(unset))
     }
     while True:
         document = deepcopy(dict(config.tables))

@@ -10,7 +10,6 @@ from typing import Any, Final
 
 import tomli_w
 
-from aether_infra.cluster.cluster import CORE_NODES
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.keys import Table, docs_of, keys_of
 from aether_infra.config.section import CloudSection
@@ -18,7 +17,7 @@ from aether_infra.config.section import CloudSection
 COMMON_KEYS: Final = frozenset(
     {
         *("cluster.name", "cluster.nodes", "node.heap", "cloud.image", "cloud.domain", "cloud.protect"),
-        *("cloud.state.backend", "compute", "region", "location", "min_nodes", "max_nodes", "allowed_cidrs"),
+        *("cloud.state.backend", "compute", "region", "location", "allowed_cidrs"),
         *("management_cidrs", "endpoint_public", "authorized_cidrs"),
     }
 )
@@ -36,16 +35,14 @@ MEMORY_KEY: Final = re.compile(r"node\.(?:heap|resources\.memory)")
 
 
 def trial_settings(given: Mapping[str, Any]) -> dict[str, Any]:
-    """The settings that `single_host` adds to the user's answers: small core nodes, and no workers."""
+    """The settings that `single_host` adds to the user's answers: small core nodes."""
     if given.get("cloud.kubernetes.single_host") is not True:
         return {}
-    nodes = given.get("cloud.kubernetes.min_nodes") or given.get("cluster.nodes") or CORE_NODES[0]
     # The memory settings depend on each other, so any answer replaces all of them.
     is_sized = any(MEMORY_KEY.match(path) for path in given)
-    sizes = {
+    return {
         path: value for path, value in TRIAL_SETTINGS.items() if not (is_sized and MEMORY_KEY.match(path))
     }
-    return sizes | {"cloud.kubernetes.max_nodes": nodes}
 
 
 def starter_file(config: AetherConfig) -> str:

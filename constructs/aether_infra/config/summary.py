@@ -35,6 +35,8 @@ DIGEST_LENGTH: Final = 16
 IMAGE: Final = "image"
 HEAP: Final = "heap"
 SCRIPTS: Final = "scripts"
+NO_WORKERS: Final = "no worker settings"
+"""Marks a file that does not ask for workers. Up to 0.8.0, such a file allowed up to 10 nodes."""
 # Each of these is followed by a name.
 JVM_OPTION: Final = "JVM option "
 SETTING: Final = "setting "
@@ -177,6 +179,8 @@ def summarize_keys(config: AetherConfig, section: CloudSection, *, runs_nodes: b
     """The keys that a file sets for one cloud. Those outside `[cloud]` belong to the stack that runs the nodes."""
     tables = objects_of(config, "") if runs_nodes else objects_of(config.cloud, "cloud")
     facts: Facts = {}
+    if runs_nodes and section.reserved_nodes:
+        facts[NO_WORKERS] = Fact(value=True, is_shown=True)
     for place, table in [*tables, *objects_of(section, f"cloud.{section.cloud}")]:
         for key, value in _list_keys(config, place, table):
             facts |= _summarize_key(key, value, config.raw_value(key, resolved=False))

@@ -211,7 +211,7 @@ class DigitaloceanConfig(CloudSection):
             yield from self.check_ranges("vpc_cidr", reserved=reserved)
             yield from self.check_private_range("vpc_cidr")
             capacity = IPv4Network(self.vpc_cidr).num_addresses - RESERVED_PER_VPC
-            nodes = self.max_nodes + (self.system_nodes + 1 if doks else 0)
+            nodes = self.node_limit + (self.system_nodes + 1 if doks else 0)
             yield from self.check_capacity("vpc_cidr", capacity, nodes, "each Droplet needs an address")
         if doks:
             yield from self.check_ranges(*self.ranges)
@@ -253,7 +253,7 @@ class DigitaloceanConfig(CloudSection):
         yield from super().find_unused_keys()
         yield from self.find_unused_cooldown()
         yield Problem("cloud.log_retention_days", "has no effect: DigitalOcean stores no logs", "remove it")
-        scales = self.max_nodes > self.core_nodes and not self.has_manager
+        scales = self.node_limit > self.core_nodes and not self.has_manager
         if self.in_kubernetes and self.metrics_server and not scales:
             yield self.problem("metrics_server", "has no effect without autoscaled workers", "remove it")
         if self.ssh_key_ids and set(self.management_cidrs) <= {ANYWHERE}:

@@ -325,7 +325,7 @@ class GcpConfig(CloudSection):
         gke = self.compute == "gke"
         if self.network:
             return
-        nodes = self.max_nodes + (self.system_nodes + 1 if gke else 0)
+        nodes = self.node_limit + (self.system_nodes + 1 if gke else 0)
         capacity = IPv4Network(self.vpc_cidr).num_addresses - RESERVED_PER_SUBNET
         yield from self.check_capacity("vpc_cidr", capacity, nodes, "each VM needs an address")
         if gke:

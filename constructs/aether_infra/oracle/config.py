@@ -290,7 +290,7 @@ class OracleConfig(CloudSection):
             yield from self.check_ranges("vpc_cidr", "service_cidr")
             capacity = addresses // ADDRESSES_PER_OKE_NODE - EXTRA_OKE_NODES
         reason = "the nodes and pods get half of it"
-        yield from self.check_capacity("vpc_cidr", capacity, self.max_nodes, reason)
+        yield from self.check_capacity("vpc_cidr", capacity, self.node_limit, reason)
 
     @warning
     def _warn_of_missing_record(self) -> Iterator[Problem]:

@@ -13,6 +13,7 @@ from aether_infra.config.summary import (
     HIDDEN,
     IMAGE,
     JVM_OPTION,
+    NO_WORKERS,
     SECRET,
     SETTING,
     SUMMARY_OUTPUT,
@@ -21,6 +22,7 @@ from aether_infra.config.summary import (
     hide,
 )
 from aether_infra.review.edit import Edit, name_outcome, show, show_outcome
+from aether_infra.review.finding import Finding, note
 from aether_infra.review.plan import Plan, ResourceChange
 
 FLAG: Final = '""'
@@ -43,7 +45,7 @@ class SummaryChange:
             shown = {subject: value for subject, value in self.after.items() if HIDDEN not in value}
             yield from (Edit(each, show(shown[each])) for each in filter(_introduces_cluster, shown))
             return
-        subjects = {*self.before, *self.after}
+        subjects = {*self.before, *self.after} - {NO_WORKERS}
         changed = {each for each in subjects if not _is_same(self.before.get(each), self.after.get(each))}
         # A key outside `[cloud]` is also one of the nodes' settings.
         for subject in sorted(changed - {SETTING + each for each in changed}):
@@ -103,6 +105,19 @@ def _find_resources(plan: Plan, output: str, summaries: Mapping[str, Summary]) -
 
 def _name_cluster(output: str) -> str:
     return output.removeprefix(SUMMARY_OUTPUT).removeprefix("_")
+
+
+def find_dropped_workers(plan: Plan) -> Iterator[Finding]:
+    """Explain why a cluster loses its workers. After an upgrade, no edit of the file shows the cause."""
+    before = plan.outputs.old_summaries.get(SUMMARY_OUTPUT, {})
+    after = plan.outputs.new_summaries.get(SUMMARY_OUTPUT, {})
+    is_deployed = any(each.change.before is not None for each in plan.resource_changes)
+    if is_deployed and NO_WORKERS in after and NO_WORKERS not in before:
+        message = (
+            "any workers stop, because the file does not ask for them. Workers only forward requests, so the "
+            "applications lose no capacity. To keep them, set max_nodes: see `aether-infra docs scale`"
+        )
+        yield note("removal", message)
 
 
 def list_private_digests(plan: Plan) -> frozenset[str]:
