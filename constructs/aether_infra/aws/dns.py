@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Unpack
 
-from cdktf import TerraformIterator, TerraformLocal, TerraformResourceLifecycle, Token
+from cdktf import TerraformIterator, TerraformLocal, TerraformResource, TerraformResourceLifecycle, Token
 from cdktf_cdktf_provider_aws.acm_certificate import AcmCertificate
 from cdktf_cdktf_provider_aws.acm_certificate_validation import AcmCertificateValidation
 from cdktf_cdktf_provider_aws.data_aws_route53_zone import DataAwsRoute53Zone
@@ -13,13 +13,15 @@ from cdktf_cdktf_provider_aws.route53_record import Route53Record, Route53Record
 from constructs import Construct
 
 from aether_infra.terraform.arguments import to_operand
-from aether_infra.terraform.component import Component, MetaArguments
+from aether_infra.terraform.component import Component, MetaArguments, use_provider_of
 from aether_infra.terraform.domain import DomainConstruct
 from aether_infra.terraform.signature import validated
 
 
 class Domain(DomainConstruct):
     """A public host name in an existing Route 53 zone.
+
+    If the zone is in another account, pass that account's `provider`. The certificate uses that of the load balancer.
 
     Args:
         name: the host name, such as `orders.example.com`.
@@ -42,6 +44,7 @@ class Domain(DomainConstruct):
     ) -> None:
         super().__init__(scope, id_, **meta)
         self._certificate_arn = ""
+        self._certificate_resources: list[TerraformResource] = []
         self.name = name
         self.zone_id = zone_id or self._find_zone()
 
@@ -64,9 +67,15 @@ class Domain(DomainConstruct):
         name = f"${{length({names}) == 0 ? {host} : {longest}}}"
         return DataAwsRoute53Zone(self, "zone", name=name, private_zone=False).id
 
-    def add_certificate(self) -> str:
-        """Create an ACM certificate, which AWS renews. Resources that use the returned ARN wait until it is issued."""
+    def add_certificate(self, user: Construct | None = None) -> str:
+        """Create an ACM certificate, which AWS renews. Resources that use the returned ARN wait until it is issued.
+
+        Args:
+            user: the construct in whose account and region the certificate must be; default: this one.
+        """
         self._certificate_arn = self._certificate_arn or self._request_certificate()
+        for resource in self._certificate_resources:
+            use_provider_of(resource, user)
         return self._certificate_arn
 
     def _request_certificate(self) -> str:
@@ -89,13 +98,15 @@ class Domain(DomainConstruct):
             allow_overwrite=True,
             lifecycle=TerraformResourceLifecycle(create_before_destroy=True),
         )
-        return AcmCertificateValidation(
+        validation = AcmCertificateValidation(
             self,
             "validation",
             certificate_arn=certificate.arn,
             validation_record_fqdns=[record.fqdn],
             lifecycle=TerraformResourceLifecycle(create_before_destroy=True),
-        ).certificate_arn
+        )
+        self._certificate_resources = [certificate, validation]
+        return validation.certificate_arn
 
     def point_to(self, dns_name: str, zone_id: str, scope: Construct | None = None) -> None:
         """Create an alias record for a load balancer.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Unpack
 
 from cdktf import (
@@ -17,7 +17,7 @@ from cdktf_cdktf_provider_aws.data_aws_subnet import DataAwsSubnet
 from cdktf_cdktf_provider_aws.data_aws_vpc import DataAwsVpc
 from constructs import Construct
 
-from aether_infra.terraform.arguments import one_per_zone
+from aether_infra.terraform.arguments import as_reference, is_unknown, one_per_zone, require_three
 from aether_infra.terraform.component import Component, MetaArguments, provider_of
 from aether_infra.terraform.signature import validated
 
@@ -65,41 +65,45 @@ class ExistingNetwork(Component):
         self.private_routes: list[ITerraformDependable] = []
         self.private_subnets = self._read_subnets("private", self.private_subnet_ids)
         self.public_subnets = self._read_subnets("public", self.public_subnet_ids)
-        private, public = (
-            [subnet.availability_zone_id for subnet in subnets]
-            for subnets in (self.private_subnets, self.public_subnets)
-        )
-        checks = {
-            f"length(distinct([{', '.join(zones)}])) == {len(zones)}": f"Two {kind} subnets are in the same "
-            f"availability zone. Choose one {kind} subnet in each zone."
-            for kind, zones in (("private", private), ("public", public))
-            if zones  # Terraform rejects a condition without a reference
-        }
-        if public:
-            checks[f"length(setsubtract([{', '.join(private)}], [{', '.join(public)}])) == 0"] = (
-                "The load balancer cannot reach nodes in a zone without a public subnet. "
-                "Add a public subnet in each zone of the private subnets, or remove the private subnet."
-            )
-        self.vpc = DataAwsVpc(
-            self,
-            "Resource",
-            id=vpc_id,
-            lifecycle=TerraformResourceLifecycle(
-                precondition=[
-                    Precondition(condition=f"${{{condition}}}", error_message=message)
-                    for condition, message in checks.items()
-                ],
-                postcondition=[
-                    Postcondition(
-                        condition="${self.enable_dns_support && self.enable_dns_hostnames}",
-                        error_message="The core nodes find each other by private DNS names. Enable "
-                        "`enableDnsSupport` and `enableDnsHostnames` on the VPC.",
-                    )
-                ],
-            ),
-        )
+        self.vpc = DataAwsVpc(self, "Resource", id=vpc_id)
         self.cidr = self.vpc.cidr_block
+        self._add_checks(private=private_subnet_ids, public=public_subnet_ids)
         _DnsCheck(self, "dns", self.vpc)
+
+    def _add_checks(self, **subnet_ids: Sequence[str]) -> None:
+        """Validate the VPC in a second lookup, because Terraform defers one with conditions after any change."""
+        has_dns = Postcondition(
+            condition="${self.enable_dns_support && self.enable_dns_hostnames}",
+            error_message="The core nodes find each other by private DNS names. Enable "
+            "`enableDnsSupport` and `enableDnsHostnames` on the VPC.",
+        )
+        conditions = [
+            each for kind, ids in subnet_ids.items() for each in require_three(f"{kind}_subnet_ids", ids)
+        ]
+        conditions += self._check_zones(subnet_ids)
+        lifecycle = TerraformResourceLifecycle(precondition=conditions, postcondition=[has_dns])
+        self.private_routes.append(DataAwsVpc(self, "checks", id=self.vpc_id, lifecycle=lifecycle))
+
+    def _check_zones(self, subnet_ids: Mapping[str, Sequence[str]]) -> Iterator[Precondition]:
+        zones = {}
+        for kind, subnets in (("private", self.private_subnets), ("public", self.public_subnets)):
+            if not subnets:
+                continue
+            zones[kind] = f"[{', '.join(subnet.availability_zone_id for subnet in subnets)}]"
+            count = str(len(subnets))
+            if is_unknown(subnet_ids[kind]):  # A list that is too short has its own message.
+                count = f"min({count}, length({as_reference(subnet_ids[kind])}))"
+            yield Precondition(
+                condition=f"${{length(distinct({zones[kind]})) == {count}}}",
+                error_message=f"Two {kind} subnets are in the same availability zone. Choose one {kind} subnet in "
+                "each zone.",
+            )
+        if self.private_subnets and self.public_subnets:
+            yield Precondition(
+                condition=f"${{length(setsubtract({zones['private']}, {zones['public']})) == 0}}",
+                error_message="The load balancer cannot reach nodes in a zone without a public subnet. "
+                "Add a public subnet in each zone of the private subnets, or remove the private subnet.",
+            )
 
     @property
     def subnets_by_zone(self) -> dict[str, str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, Unpack
 
-from cdktf import ITerraformDependable, TerraformResourceLifecycle
+from cdktf import ITerraformDependable, TerraformResource, TerraformResourceLifecycle
 from cdktf_cdktf_provider_aws.appautoscaling_policy import AppautoscalingPolicy
 from cdktf_cdktf_provider_aws.appautoscaling_target import AppautoscalingTarget
 from cdktf_cdktf_provider_aws.data_aws_ecs_cluster import DataAwsEcsCluster
@@ -139,7 +139,8 @@ class FargateCluster(AwsCluster):
         self.file_system = self._add_file_system(given=file_system)
         self._add_roles()
         self.ecs_cluster = ecs = self._add_ecs_cluster(ecs_cluster, container_insights)
-        self.ecs_cluster_name = ecs.name if isinstance(ecs, EcsCluster) else ecs.cluster_name
+        is_resource = isinstance(ecs, TerraformResource)  # It may come from the team's own bindings.
+        self.ecs_cluster_name = ecs.get_string_attribute("name" if is_resource else "cluster_name")
         self.domain = self._add_private_domain(shutdown.dns_ttl_seconds)
         self.peers = self._list_peers(self.domain)
         self.rollout_gate = self._add_rollout_gate()
@@ -490,6 +491,8 @@ class FargateCluster(AwsCluster):
         cluster = self.cluster
         executable, *arguments = cluster.start_command
         environment = cluster.environment(self.peers, node_id)
+        # The container's cgroup does not show the task's limit, which the supervisor needs for its CPU metric.
+        environment["AETHER_INFRA_CPU_UNITS"] = str(self.cpu_units)
         return {
             **container("aether", self.image, environment, self.secrets.references),
             **(EXEC_LABEL if self.execute_command else {}),

@@ -8,8 +8,9 @@ from typing import TypeVar
 from cdktf import TerraformElement, TerraformIterator, TerraformResource, Token
 from constructs import Construct
 
+from aether_infra.terraform.arguments import iterate_list
 from aether_infra.terraform.builtin import Moved, resource_address
-from aether_infra.terraform.strings import resolve_tokens
+from aether_infra.terraform.moves import original_expression
 
 Item = TypeVar("Item", bound=str | None)
 
@@ -30,14 +31,14 @@ def construct_id(scope: Construct, name: str) -> str:
 
 def label(scope: Construct, value: str | float) -> str:
     """A stable name for a value in ids and descriptions: the value itself, or the expression behind a token."""
-    return re.sub(r"[^A-Za-z0-9_.-]+", "_", resolve_tokens(scope, value)).strip("_")[:100]
+    return re.sub(r"[^A-Za-z0-9_.-]+", "_", original_expression(scope, value)).strip("_")[:100]
 
 
 def iterate(item: Item) -> tuple[TerraformIterator | None, Item | str]:
     """A resource's `for_each` and value for a list item. cdktf encodes a wholly unknown list as one item."""
     if not item or not Token.is_unresolved([item]):
         return None, item
-    items = TerraformIterator.from_list([str(item)])
+    items = iterate_list([str(item)])
     return items, Token.as_string(items.value)
 
 

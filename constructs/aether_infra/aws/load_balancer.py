@@ -98,7 +98,7 @@ class LoadBalancer(Component):
         self.network = network
         self.host_name = host_name.name if isinstance(host_name, Domain) else host_name
         if self._domain and not certificate_arn:
-            certificate_arn = self._domain.add_certificate()
+            certificate_arn = self._domain.add_certificate(self)
         self.certificate_arn = certificate_arn
         self.tls_policy = tls_policy
         self.security_group = SecurityGroup(
@@ -216,7 +216,7 @@ class LoadBalancer(Component):
         if host:
             self.rules.append(create_host_rule(owner, id_, listener.arn, host, target_group))
         if isinstance(host_name, Domain) and host_name is not self._domain and self.certificate_arn:
-            certificate_arn = host_name.add_certificate()
+            certificate_arn = host_name.add_certificate(owner)
             LbListenerCertificate(
                 owner, f"{id_}-certificate", listener_arn=listener.arn, certificate_arn=certificate_arn
             )

@@ -41,6 +41,7 @@ from aether_infra.config.keys import check_of
 from aether_infra.terraform.arguments import check_argument, one_per_zone
 from aether_infra.terraform.builtin import resource_address
 from aether_infra.terraform.component import Component, MetaArguments
+from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.replacement import defer_deletion
 from aether_infra.terraform.signature import validated
@@ -101,7 +102,7 @@ class Network(Component):
         if not internet_gateway and nat_gateways != 0:
             raise ValueError("nat_gateways must be 0 without an internet gateway")
         super().__init__(scope, id_, **meta)
-        self.name = name or self.node.path
+        self.name = name or original_node(self).path
         self.cidr = cidr
         self.vpc = Vpc(
             self,

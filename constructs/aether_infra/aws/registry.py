@@ -40,6 +40,8 @@ class Registry(Component):
         url: where to push images: `<account>.dkr.ecr.<region>.amazonaws.com/<name>`.
     """
 
+    _ANY_PROVIDER = True
+
     @validated(extends=Component)
     def __init__(
         self,

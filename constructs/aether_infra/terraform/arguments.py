@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from typing import Any, Final
 
-from cdktf import Fn, TerraformLocal, Token
+from cdktf import Fn, Precondition, TerraformIterator, TerraformLocal, Token
 from constructs import Construct
 
 from aether_infra.cluster.names import contains_token
 from aether_infra.config.checks import Check
 from aether_infra.config.keys import Table, check_of
+
+UNKNOWN_ZONES: Final = 3
 
 
 def check_argument(name: str, value: Any, check: Check) -> None:
@@ -34,6 +36,13 @@ def find_key_problems(table: type[Table], **arguments: Any) -> Iterator[str]:
     for name, value in arguments.items():
         if value is not None:
             yield from find_value_problems(name, value, check_of(table, name))
+
+
+def find_references(**arguments: object) -> Iterator[str]:
+    """Yield a problem for each argument that contains a reference, although Python needs its value."""
+    for name, value in arguments.items():
+        if contains_token(str(value)) or (isinstance(value, float) and Token.is_unresolved(value)):
+            yield f"{name} must be known at synthesis: pass the value itself, not a reference"
 
 
 def reject(problems: Iterable[str]) -> None:
@@ -74,6 +83,11 @@ def as_reference(collection: Iterable[str]) -> str:
     return f"${token[1:]}"
 
 
+def iterate_list(items: Sequence[str]) -> TerraformIterator:
+    """Iterate over an unknown list. It may be sensitive, as every SSM parameter is, which `for_each` would reject."""
+    return TerraformIterator.from_list(Token.as_list(Fn.nonsensitive(Fn.toset(list(items)))))
+
+
 def to_operand(scope: Construct, id_: str, text: str) -> str:
     """A string as an operand of an expression: quoted, or the local value `id_` if it contains a token."""
     return TerraformLocal(scope, id_, text).fqn if Token.is_unresolved(text) else json.dumps(text)
@@ -83,5 +97,17 @@ def one_per_zone(items: Sequence[str]) -> list[str]:
     """The items of a list, or the first three of an unknown list, because each zone needs its own resources."""
     listed = list(items)
     if Token.is_unresolved(listed):
-        return [Token.as_string(Fn.element(listed, index)) for index in range(3)]
+        return [Token.as_string(Fn.element(listed, index)) for index in range(UNKNOWN_ZONES)]
     return listed
+
+
+def require_three(name: str, items: Sequence[str]) -> list[Precondition]:
+    """Make Terraform reject an unknown list that is too short for `one_per_zone`, which would repeat its items."""
+    if not is_unknown(items):
+        return []
+    message = (
+        f"{name} is a reference to a list with fewer than three items, and its length is unknown at synthesis. "
+        "Pass each item instead, such as [Fn.element(items, 0), Fn.element(items, 1)]."
+    )
+    condition = f"${{length({as_reference(items)}) >= {UNKNOWN_ZONES}}}"
+    return [Precondition(condition=condition, error_message=message)]

@@ -12,6 +12,7 @@ from typing import Any
 import cdktf
 from constructs import Construct
 
+from aether_infra.terraform.strings import resolve
 from aether_infra.terraform.tree import once_per_construct
 
 
@@ -19,6 +20,13 @@ from aether_infra.terraform.tree import once_per_construct
 def resource_address(resource: cdktf.TerraformResource) -> str:
     """The address of a resource in its stack, such as `aws_vpc.network_39EEAA36`."""
     return f"{resource.terraform_resource_type}.{resource.friendly_unique_id}"
+
+
+def read_block(element: cdktf.TerraformElement) -> dict[str, Any]:
+    """The arguments and meta-arguments of a resource or data source in Terraform JSON, with its overrides."""
+    document = resolve(element, element.to_terraform())
+    [blocks] = (document.get("resource") or document["data"]).values()
+    return {name: value for name, value in blocks[element.friendly_unique_id].items() if name != "//"}
 
 
 class DataResource(cdktf.TerraformResource):
@@ -81,8 +89,8 @@ class Moved(cdktf.TerraformElement):
     def __init__(self, resource: cdktf.TerraformResource, former_address: str) -> None:
         super().__init__(resource, "moved")
         self._resource = resource
-        self._former_address = former_address
+        self.former_address = former_address
 
     def to_terraform(self) -> Any:
         """The block in Terraform JSON."""
-        return {"moved": [{"from": self._former_address, "to": resource_address(self._resource)}]}
+        return {"moved": [{"from": self.former_address, "to": resource_address(self._resource)}]}

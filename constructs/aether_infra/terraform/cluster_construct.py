@@ -32,9 +32,10 @@ from aether_infra.config.settings import check_settings
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
 from aether_infra.errors import Problem
 from aether_infra.terraform.annotations import annotate, known_image, known_ranges
-from aether_infra.terraform.arguments import find_value_problems, is_unknown, reject
+from aether_infra.terraform.arguments import find_references, find_value_problems, is_unknown, reject
 from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.component import Component, MetaArguments, resource_addresses
+from aether_infra.terraform.moves import original_id
 from aether_infra.terraform.signature import validated
 from aether_infra.terraform.stack import ClusterStack
 from aether_infra.terraform.strings import TOKEN, to_expression, to_token
@@ -160,6 +161,7 @@ class ClusterConstruct(Component, ClusterConstructShims):
         reject(
             [
                 *_find_invalid_values(image, numbers),
+                *find_references(name=name),
                 *find_unknown_keys("settings", settings, *(settings or {}).values()),
                 *(_find_conflicts(cluster, {"name": name, **numbers}) if cluster else ()),
                 *problems,
@@ -172,7 +174,7 @@ class ClusterConstruct(Component, ClusterConstructShims):
         self._secret_references = secrets or {}
         self.cluster = cluster or AetherCluster.for_image(
             image,
-            name or id_,
+            name or original_id(scope, id_),
             (CORE_NODES[0] if core_nodes is None else core_nodes, min_nodes, max_nodes),
             application_port or SHARED_DEFAULTS.app_http.port,
             heap_mib or self._DEFAULT_HEAP_MIB,
@@ -272,7 +274,7 @@ class ClusterConstruct(Component, ClusterConstructShims):
                 self._exposure, encrypts_management=getattr(self, "management_url", "").startswith("https:")
             ),
         )
-        annotate(self, facts, self._find_own_warnings(facts))
+        annotate(self, facts, [*self._find_own_warnings(facts), *_warn_of_unknown_tag(facts)])
 
     def _find_own_warnings(self, facts: ClusterFacts) -> Iterable[Problem]:
         """The warnings that only this kind of construct has."""
@@ -368,13 +370,27 @@ def _add_node_arguments(
     java_options: str,
 ) -> AetherCluster:
     """Return the cluster with these values added to its own."""
-    tables = {name: {**cluster.settings.get(name, {}), **table} for name, table in settings.items()}
     return evolve(
         cluster,
         variables={**cluster.variables, **environment},
-        settings={**cluster.settings, **tables},
+        settings=_merge_tables(cluster.settings, settings),
         java_options=f"{cluster.java_options} {java_options}".strip(),
     )
+
+
+def _merge_tables(base: Mapping[str, Any], added: Mapping[str, Any]) -> dict[str, Any]:
+    merged = {**base, **added}
+    for name, value in added.items():
+        if isinstance(value, Mapping) and isinstance(base.get(name, {}), Mapping):
+            merged[name] = _merge_tables(base.get(name, {}), value)
+    return merged
+
+
+def _warn_of_unknown_tag(facts: ClusterFacts) -> Iterator[Problem]:
+    if not facts.image and not facts.has_version:
+        message = f"has a tag that is unknown at synthesis, so Aether {facts.cluster.release.name} is assumed"
+        hint = "write the tag in Python, or pass cluster=AetherCluster(name=…, release=…)"
+        yield Problem("cloud.image", message, hint)
 
 
 def _find_invalid_values(image: str, numbers: Mapping[str, float | None]) -> Iterator[str]:

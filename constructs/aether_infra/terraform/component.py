@@ -4,33 +4,36 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Callable, Iterator, Sequence
-from typing import TypedDict, TypeVar, cast
+from functools import partial
+from typing import ClassVar, TypedDict, TypeVar, cast
 
 import jsii
 from cdktf import (
+    Annotations,
     Aspects,
-    DefaultTokenResolver,
     IAnyProducer,
     IAspect,
     IResolveContext,
     IStringProducer,
     ITerraformDependable,
     Lazy,
-    StringConcat,
     TerraformDataSource,
     TerraformProvider,
     TerraformResource,
     TerraformStack,
-    Tokenization,
 )
-from constructs import Construct, IConstruct, IValidation
+from constructs import Construct, IConstruct
 
+from aether_infra.config.problems import join_words
 from aether_infra.errors import OutputError
 from aether_infra.terraform.arguments import reject
 from aether_infra.terraform.builtin import resource_address
+from aether_infra.terraform.data_sources import ignore_added_tags, read_despite_updates
+from aether_infra.terraform.providers import compare_providers
 from aether_infra.terraform.signature import validated
-from aether_infra.terraform.stack_registry import StackRegistry
-from aether_infra.terraform.tree import once_per_construct, scopes_of, stack_of
+from aether_infra.terraform.stack_registry import StackRegistry, add_shared
+from aether_infra.terraform.strings import resolve
+from aether_infra.terraform.tree import add_validation, once_per_construct, scopes_of, stack_of
 
 DataSource = TypeVar("DataSource", bound=TerraformDataSource)
 
@@ -58,6 +61,9 @@ class Component(Construct):
     # A subclass decorates its constructor with `@validated`. If it takes other constructs as arguments, the constructor
     # ends by passing them to `_finish`.
 
+    _ANY_PROVIDER: ClassVar[bool] = False
+    """Whether constructs in another account or region can use this one."""
+
     @validated()
     def __init__(
         self,
@@ -75,17 +81,32 @@ class Component(Construct):
         self._provider = provider
         self._dependencies: list[str] = []
         self._other_stacks: list[TerraformStack] = []
+        self._parts: list[Construct] = []
         reject_hcl_output(self._stack)
         self._check_provider()
         self._depend_on(depends_on)
         if provider or self._dependencies:
             self._at_synthesis(self._apply_meta_arguments)
+        if not is_own_stack(self._stack) and self._is_outermost:
+            self._at_synthesis(self._shield_data_sources)
+
+    @property
+    def _is_outermost(self) -> bool:
+        return not any(isinstance(each, Component) for each in scopes_of(self)[:-1])
+
+    def _shield_data_sources(self) -> None:
+        """Keep the team's tags from changing what the data sources find, and when."""
+        if sources := [each for each in _find_blocks(self) if isinstance(each, TerraformDataSource)]:
+            others = set(resource_addresses(self._stack)) - set(resource_addresses(self))
+            for source in sources:
+                ignore_added_tags(source)
+                read_despite_updates(source, others)
 
     def _check_provider(self) -> None:
         if self._provider and stack_of(self._provider) is not self._stack:
             raise ValueError(f"provider belongs to another stack: create one in {self._stack.node.id}")
         if not is_own_stack(self._stack):
-            self.node.add_validation(_Validation(self._find_provider_problems))
+            add_validation(self, self._find_provider_problems)
 
     def _depend_on(self, targets: Sequence[ITerraformDependable]) -> None:
         """Record the targets in this stack, and depend on the stacks of the others."""
@@ -138,6 +159,7 @@ class Component(Construct):
                 raise ValueError(f"network uses the provider {provider.alias!r}: pass provider= here, too")
         reject(self._find_wrong_provider())
         constructs = [each for each in (*parts, network) if isinstance(each, Construct)]
+        self._parts += constructs
         for part in constructs:
             stacks = [stack_of(part), *getattr(part, "_other_stacks", ())]
             self._other_stacks += [each for each in stacks if each not in (self._stack, *self._other_stacks)]
@@ -163,8 +185,9 @@ class Component(Construct):
         credentials for. This runs at synthesis, because the app can add providers later or assign them in an Aspect.
         """
         yield from self._find_wrong_provider()
-        if any(isinstance(each, Component) for each in scopes_of(self)[:-1]):
+        if not self._is_outermost:
             return  # the enclosing construct has checked these resources
+        self._warn_of_distant_parts()
         aliases: dict[str, list[str | None]] = {}
         for provider in self._stack.all_providers():
             # A construct's own provider, such as that of Oracle's home region, says nothing about the app's intent.
@@ -179,13 +202,30 @@ class Component(Construct):
                     "pass provider=, or add a provider without an alias"
                 )
 
+    def _warn_of_distant_parts(self) -> None:
+        """This is no error, because two configurations can differ and still reach the same account and region."""
+        own = _find_effective_provider(self) if self._parts else None
+        for part in dict.fromkeys(self._parts):
+            if isinstance(part, Component) and part._serves_any_provider(self):  # noqa: SLF001
+                continue
+            other = _find_effective_provider(part)
+            if own and other and (settings := compare_providers(own, other)):
+                Annotations.of(self).add_warning(
+                    f"{part.node.path} must be in the same account and region as {self.node.path}, but the providers "
+                    f"{other.node.path} and {own.node.path} differ in {join_words(settings, 'and')} "
+                    "(give both the same provider=)"
+                )
+
+    def _serves_any_provider(self, user: Construct) -> bool:
+        del user
+        return self._ANY_PROVIDER
+
     def _depend_on_stacks(self, local: Sequence[Construct]) -> None:
         """Replace `depends_on` entries that point into other stacks, which Terraform rejects, by stack order."""
         foreign = set(resource_addresses(*self._other_stacks)) - set(resource_addresses(*local))
-        resolver = DefaultTokenResolver(StringConcat())
         for block in _find_blocks(self):
             if entries := block.depends_on:
-                addresses = Tokenization.resolve(entries, scope=self, resolver=resolver, preparing=False)
+                addresses = resolve(self, entries)
                 kept = [
                     entry
                     for entry, address in zip(entries, addresses, strict=True)
@@ -200,7 +240,13 @@ class Component(Construct):
         blocks = _find_blocks(self)
         # Skip data sources: with `depends_on` they are unknown in the plan, which can replace their dependents.
         if self._dependencies:
-            for block in [each for each in blocks if isinstance(each, TerraformResource)] or blocks:
+            resources = [each for each in blocks if isinstance(each, TerraformResource)]
+            if blocks and not resources:
+                Annotations.of(self).add_warning(
+                    "depends_on: defers this construct's lookups whenever a dependency changes, which can replace "
+                    "the resources that use them (pass it to the cluster instead)"
+                )
+            for block in resources or blocks:
                 block.depends_on = list(dict.fromkeys([*(block.depends_on or ()), *self._dependencies]))
         for block in blocks:
             provider = provider_of(block)
@@ -222,8 +268,29 @@ def reject_hcl_output(scope: Construct) -> None:
 
 def provider_of(scope: IConstruct) -> TerraformProvider | None:
     """The `provider=` of a construct or of the nearest enclosing one; None for the stack's default."""
-    providers = (each._provider for each in reversed(scopes_of(scope)) if isinstance(each, Component))  # noqa: SLF001
+    scopes = scopes_of(StackRegistry.of(scope).users.get(scope, scope))
+    providers = (each._provider for each in reversed(scopes) if isinstance(each, Component))  # noqa: SLF001
     return next(filter(None, providers), None)
+
+
+def use_provider_of(resource: TerraformResource, user: Construct | None) -> None:
+    """Create a resource with the provider of its first user in the same stack, instead of that of its own scope."""
+    users = StackRegistry.of(resource).users
+    if user and stack_of(user) is stack_of(resource) and resource not in users:
+        users[resource] = user
+        resource.provider = resource.provider or provider_of(user)
+
+
+def _find_effective_provider(scope: Construct) -> TerraformProvider | None:
+    """The configuration that a construct's first block uses, whether an argument or an Aspect has chosen it."""
+    block = next((each for each in _find_blocks(scope) if _provider_name(each) != "terraform"), None)
+    if not block:
+        return None
+    providers = stack_of(scope).all_providers()
+    defaults = (
+        each for each in providers if not each.alias and _provider_name(each) == _provider_name(block)
+    )
+    return block.provider or provider_of(block) or next(defaults, None)
 
 
 def shared_data_source(scope: Construct, id_: str, class_: Callable[..., DataSource]) -> DataSource:
@@ -234,8 +301,7 @@ def shared_data_source(scope: Construct, id_: str, class_: Callable[..., DataSou
         id_ = f"{id_}-{provider.alias}"
     sources = StackRegistry.of(stack).data_sources
     if id_ not in sources:
-        found = cast("DataSource | None", stack.node.try_find_child(id_))
-        sources[id_] = found or class_(stack, id_, provider=provider)
+        sources[id_] = add_shared(stack, id_, partial(class_, provider=provider))
     source = cast("DataSource", sources[id_])
     owner = next((each for each in scopes_of(scope) if isinstance(each, Component)), None)
     if owner and not provider and not is_own_stack(stack):
@@ -283,17 +349,6 @@ class _Visitor:
     def visit(self, node: IConstruct) -> None:
         if node is self._construct:
             self._function()
-
-
-@jsii.implements(IValidation)
-class _Validation:
-    """Reports the problems that a function finds at synthesis, after all Aspects have run."""
-
-    def __init__(self, function: Callable[[], Iterator[str]]) -> None:
-        self._function = function
-
-    def validate(self) -> list[str]:
-        return list(self._function())
 
 
 @jsii.implements(IAnyProducer)

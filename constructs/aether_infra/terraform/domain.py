@@ -13,6 +13,10 @@ class DomainConstruct(Component):
 
     _has_record = False
 
+    def _serves_any_provider(self, user: Construct) -> bool:
+        """A user in another stack creates the record itself, with its own provider."""
+        return TerraformStack.of(user) is self._stack
+
     def _scope_for(self, user: Construct | None) -> Construct:
         """Choose the scope of a resource that `user` needs, so that two stacks never refer to each other."""
         return user if user and TerraformStack.of(user) is not self._stack else self

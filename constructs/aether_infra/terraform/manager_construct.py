@@ -14,6 +14,7 @@ from aether_infra.cluster.machine import Machine, manager_machine
 from aether_infra.cluster.markers import MANAGER
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
 from aether_infra.terraform.component import Component, MetaArguments, is_own_stack, provider_of
+from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.roles import assign_role
 from aether_infra.terraform.signature import validated
 from aether_infra.terraform.strings import encode_json
@@ -78,7 +79,7 @@ class ManagerConstruct(Component):
         cluster = getattr(nodes, "cluster", None)
         if isinstance(cluster, AetherCluster) and not is_own_stack(stack):
             name = cluster.name
-            id_ = f"aether_manager_{name.replace('-', '_')}_{self.node.addr[-8:]}"
+            id_ = f"aether_manager_{name.replace('-', '_')}_{original_node(self).addr[-8:]}"
             text = f"How aether-infra finds the manager of {name}"
             TerraformOutput(
                 stack, id_, value={"manager_of": name, "port": port}, description=text, static_id=True

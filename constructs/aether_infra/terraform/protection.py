@@ -10,7 +10,8 @@ configuration, and it blocks the replacement of a resource whose creation failed
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from itertools import pairwise
 from typing import Any, Final
 
 from attrs import frozen
@@ -19,7 +20,8 @@ from constructs import Construct
 
 from aether_infra.compat.separate_protections import keep_orphans, release_separate, separate_protection
 from aether_infra.terraform.builtin import resource_address
-from aether_infra.terraform.tree import once_per_construct, stack_of
+from aether_infra.terraform.moves import former_addresses
+from aether_infra.terraform.tree import add_validation, once_per_construct, stack_of
 
 TYPE: Final = "terraform_data"
 ID: Final = "protected"
@@ -77,15 +79,23 @@ class _Protected:
 
     def list_moves(self) -> list[tuple[str, str]]:
         """The old and the new name of each instance that moves."""
+        addresses = [*former_addresses(self.resource), self.address]
+        if self.former and self.protect:
+            addresses.insert(0, self.former)
+        # Terraform allows one move to each instance, so the moves form a chain.
+        moves = [
+            (f'{ID}["{old}{suffix}"]', f'{ID}["{new}{suffix}"]')
+            for old, new in pairwise(addresses)
+            for suffix in ("", *(f"[{part}]" for part in self.parts))
+        ]
         released = [f"{self.address}[{part}]" for part in self.released_parts]
-        if self.protect:
-            former = f'{ID}["{self.former}"]' if self.former else self.previous.friendly_unique_id
-            upgrade = (former, f'{ID}["{self.address}"]')
-        else:
+        if not self.protect:
             released += self.keys
-            upgrade = release_separate(self.resource)
+            moves.append(release_separate(self.resource))
+        elif not self.former:
+            moves.append((self.previous.friendly_unique_id, f'{ID}["{addresses[0]}"]'))
         # `unprotected` is not in the configuration, so Terraform deletes instances that move there.
-        return [*((f'{ID}["{key}"]', f'unprotected["{key}"]') for key in released), upgrade]
+        return [*((f'{ID}["{key}"]', f'unprotected["{key}"]') for key in released), *moves]
 
 
 class Protection(TerraformElement):
@@ -99,7 +109,8 @@ class Protection(TerraformElement):
     """
 
     def __init__(self, stack: TerraformStack) -> None:
-        super().__init__(stack, ID, TYPE)
+        super().__init__(stack, f"aether-{ID}", TYPE)
+        add_validation(self, self._find_conflicts)
         self.enabled = False
         self.keeps_orphans = False
         self.prerequisites: list[str] = []
@@ -117,6 +128,11 @@ class Protection(TerraformElement):
         self._entries = [each for each in self._entries if each.resource is not entry.resource]
         self._entries.append(entry)
         self.enabled = self.enabled or entry.protect
+
+    def _find_conflicts(self) -> Iterator[str]:
+        other = stack_of(self).node.try_find_child(ID)
+        if isinstance(other, TerraformResource) and resource_address(other) == f"{TYPE}.{ID}":
+            yield f"{TYPE}.{ID} protects the clusters of this stack: give {other.node.path} another id"
 
     def to_terraform(self) -> Any:
         """The blocks in Terraform JSON."""

@@ -14,6 +14,8 @@ from typing import Any, Final
 from cdktf import TerraformResource, TerraformStack
 
 from aether_infra.terraform.builtin import DataResource, resource_address
+from aether_infra.terraform.stack_registry import add_shared
+from aether_infra.terraform.tree import once_per_construct
 
 ID: Final = "handover"
 UNIQUE_SUFFIX: Final = "${substr(uuid(), 0, 6)}"
@@ -29,12 +31,15 @@ def defer_deletion(*resources: TerraformResource) -> None:
 
     They must be in one stack, and each must have `create_before_destroy`.
     """
-    stack = TerraformStack.of(resources[0])
-    found = stack.node.try_find_child(ID)
-    handover = found if isinstance(found, DataResource) else DataResource(stack, ID)
+    handover = _handover_of(TerraformStack.of(resources[0]))
     addresses = sorted({*(handover.depends_on or ()), *map(resource_address, resources)})
     handover.depends_on = addresses
     handover.input = {"resources": sha256(" ".join(addresses).encode()).hexdigest()[:16]}
+
+
+@once_per_construct
+def _handover_of(stack: TerraformStack) -> DataResource:
+    return add_shared(stack, ID, DataResource)
 
 
 def takeover_settings(worker_group: str) -> dict[str, Any]:

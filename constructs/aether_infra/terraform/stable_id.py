@@ -8,6 +8,7 @@ from itertools import count
 from cdktf import TerraformDataSource, TerraformResource
 from constructs import Construct
 
+from aether_infra.terraform.moves import original_expression, original_node
 from aether_infra.terraform.strings import resolve_tokens
 
 
@@ -18,10 +19,12 @@ def stable_id(scope: Construct, prefix: str, *parts: Construct | str | float) ->
     the calls are numbered in call order.
     """
     text = " ".join(
-        each.node.path if isinstance(each, Construct) else resolve_tokens(scope, each) for each in parts
+        original_node(each).path if isinstance(each, Construct) else original_expression(scope, each)
+        for each in parts
     )
     id_ = f"{prefix}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"
-    if scope.node.try_find_child(id_) and is_ambiguous(scope, text):
+    references = (resolve_tokens(scope, each) for each in parts if not isinstance(each, Construct))
+    if scope.node.try_find_child(id_) and is_ambiguous(scope, " ".join(references)):
         return next(each for number in count(2) if not scope.node.try_find_child(each := f"{id_}-{number}"))
     return id_
 

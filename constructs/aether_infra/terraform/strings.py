@@ -55,12 +55,17 @@ def encode_base64(text: str, *, gzip: bool = False) -> str:
     return f"${{{MARK}{'base64gzip' if gzip else 'base64encode'}({_quote(text)})}}"
 
 
+def resolve(scope: Construct, value: Any) -> Any:
+    """A value as it appears in the Terraform JSON of a construct's stack."""
+    resolver = DefaultTokenResolver(StringConcat())
+    return Tokenization.resolve(value, scope=scope, resolver=resolver, preparing=False)
+
+
 def resolve_tokens(scope: Construct, value: str | float) -> str:
     """Replace tokens with their expressions. Unlike tokens, these are the same for every reference to an attribute."""
     if Token.is_unresolved(value) or Token.is_unresolved([value]):
         value = f"${value[1:]}" if isinstance(value, str) and value[0] == "#" else value  # a whole list
-        resolver = DefaultTokenResolver(StringConcat())
-        value = Tokenization.resolve(value, scope=scope, resolver=resolver, preparing=False)
+        value = resolve(scope, value)
     return str(value)
 
 

@@ -1,16 +1,17 @@
-"""Cached lookups in the construct tree.
+"""Cached lookups in the construct tree, and its validation.
 
 Reading an attribute of a construct is a round trip to Node.js. A construct never moves, so these results never change.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import wraps
 from typing import TypeVar
 
+import jsii
 from cdktf import TerraformStack
-from constructs import IConstruct
+from constructs import IConstruct, IValidation
 
 ConstructT = TypeVar("ConstructT", bound=IConstruct)
 Result = TypeVar("Result")
@@ -40,3 +41,17 @@ def scopes_of(construct: IConstruct) -> tuple[IConstruct, ...]:
 def stack_of(construct: IConstruct) -> TerraformStack:
     """The stack that a construct is in."""
     return TerraformStack.of(construct)
+
+
+def add_validation(construct: IConstruct, find_problems: Callable[[], Iterable[str]]) -> None:
+    """Report the problems that a function finds at synthesis, after all Aspects have run."""
+    construct.node.add_validation(_Validation(find_problems))
+
+
+@jsii.implements(IValidation)
+class _Validation:
+    def __init__(self, find_problems: Callable[[], Iterable[str]]) -> None:
+        self._find_problems = find_problems
+
+    def validate(self) -> list[str]:
+        return list(self._find_problems())
