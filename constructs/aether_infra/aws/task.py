@@ -53,6 +53,8 @@ def container(
 def log_configuration(scope: Construct, logs: Logs, prefix: str) -> dict[str, Any]:
     """The part of a container definition that sends its output to the stream `<prefix>/<container>/<task>`."""
     options = {"awslogs-group": logs.name, "awslogs-region": region(scope), "awslogs-stream-prefix": prefix}
+    # In blocking mode, which can be the account's default, an outage of CloudWatch Logs would stall the container.
+    options |= {"mode": "non-blocking", "max-buffer-size": "10m"}
     return {"logConfiguration": {"logDriver": "awslogs", "options": options}}
 
 

@@ -68,7 +68,8 @@ def read_unknown_secrets(secrets: UnknownMap | None, read: str) -> str:
         return ""
     command = read.format('"${entry#*=}"')
     body = (
-        f'value=$({command})\n    print_variable "${{entry%%=*}}=${{value:?${{entry%%=*}} cannot be read}}"'
+        f"value=$({command}; echo .)\n    value=${{value%.}}\n"
+        '    print_variable "${entry%%=*}=${value:?${entry%%=*} cannot be read}"'
     )
     return f"\n{_loop(secrets, body)}"
 
@@ -77,7 +78,9 @@ def _loop(entries: UnknownMap, body: str) -> str:
     """A shell loop that sets `$entry` to each `key=value`. Base64 needs no escaping in shell, JSON or YAML."""
     words = entries.each('base64encode("${k}=${v}")')
     joined = to_token(f'join(" ", {words})')
-    return f'{PRINT_VARIABLE}\nfor entry in {joined}; do\n    entry=$(echo "$entry" | base64 -d)\n    {body}\ndone'
+    # The dot keeps the shell from removing trailing newlines.
+    decode = 'entry=$(echo "$entry" | base64 -d; echo .)\n    entry=${entry%.}'
+    return f"{PRINT_VARIABLE}\nfor entry in {joined}; do\n    {decode}\n    {body}\ndone"
 
 
 def _escape_tokens(scope: Construct, id_: str, value: str) -> str:
