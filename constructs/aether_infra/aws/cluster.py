@@ -150,6 +150,8 @@ class AwsCluster(CloudCluster):
         ]
         if alarm_topic_arn and not alarms:
             found.append("alarm_topic_arn has no effect with alarms=False: remove one of them")
+        if isinstance(load_balancer, LoadBalancer):
+            self._idle_timeout_seconds = load_balancer.idle_timeout_seconds
         super().__init__(scope, id_, image, heap_mib=heap_mib, secrets=secrets, problems=found, **shared)
         self._claim_cluster_name()
         self._record_exposure(public=public, allowed_cidrs=allowed_cidrs, management_cidrs=management_cidrs)

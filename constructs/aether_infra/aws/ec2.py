@@ -307,7 +307,8 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
         return group
 
     def _add_autoscaler(self, group: AutoscalingGroup, scaling: ScalingConfig) -> None:
-        """Scale on the average CPU utilization of all nodes, because an empty group reports none."""
+        """Scale on the average CPU utilization of the workers, and of the core nodes if workers can relieve them."""
+        core_metrics = self.core_metrics if self.cluster.release.workers_run_slices else {}
         metric = Metric(namespace="AWS/EC2", dimensions={"AutoScalingGroupName": group.name})
         AutoscalingPolicy(
             self,
@@ -317,6 +318,6 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
             policy_type="TargetTrackingScaling",
             target_tracking_configuration={
                 "target_value": scaling.cpu_target_percent,
-                "customized_metric_specification": average_cpu({**self.core_metrics, "workers": metric}),
+                "customized_metric_specification": average_cpu({**core_metrics, "workers": metric}),
             },
         )

@@ -121,7 +121,7 @@ class EksCluster(AwsCluster):
         super().__init__(scope, id_, image, secrets=secrets, problems=problems, **shared)
         self._record_exposure(authorized_cidrs=authorized_cidrs)
         self.namespace = self._namespace_name = namespace
-        self.autoscaled = autoscaler or bool(self.cluster.max_workers)
+        self.autoscaled = autoscaler or self.cluster.can_grow
         self.log_retention_days = log_retention_days
         self.container_insights = container_insights
         self._add_access(

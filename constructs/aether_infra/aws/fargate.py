@@ -273,7 +273,7 @@ class FargateCluster(AwsCluster):
         self.worker_task_definition: EcsTaskDefinition | None = None
         self.worker_service: EcsService | None = None
         self._takeover: Mapping[str, Any] = {}
-        if self.cluster.max_workers:
+        if self.cluster.can_grow:
             self.worker_provider = "FARGATE_SPOT" if spot else "FARGATE"
             self._add_workers(joined, scaling)
 
@@ -520,7 +520,8 @@ class FargateCluster(AwsCluster):
         }
 
     def _scale_workers(self, service: EcsService, scaling: ScalingConfig) -> None:
-        """Scale the workers by the average CPU of all services, because a service without tasks reports no metrics."""
+        """Scale on the average CPU utilization of the workers, and of the core nodes if workers can relieve them."""
+        core_metrics = self.core_metrics if self.cluster.release.workers_run_slices else {}
         scope = Construct(service, "scaling")
         target = AppautoscalingTarget(
             scope,
@@ -544,7 +545,7 @@ class FargateCluster(AwsCluster):
                 "scale_out_cooldown": scaling.scale_out_cooldown_seconds,
                 "scale_in_cooldown": scaling.scale_in_cooldown_seconds,
                 "customized_metric_specification": average_cpu(
-                    {**self.core_metrics, "workers": self._metric(service)}
+                    {**core_metrics, "workers": self._metric(service)}
                 ),
             },
         )

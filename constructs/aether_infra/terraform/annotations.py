@@ -9,6 +9,7 @@ from typing import Final
 from cdktf import Annotations
 from constructs import Construct, IConstruct
 
+from aether_infra.cluster.cluster import CORE_NODES
 from aether_infra.cluster.names import contains_token
 from aether_infra.config.cluster_facts import ClusterFacts
 from aether_infra.config.cluster_warnings import find_warnings
@@ -29,16 +30,18 @@ ARGUMENTS: Final = (
     ("", "settings."),
 )
 """How the start of a key's path in `aether.toml` becomes an argument's name. The first match wins."""
-HINTS: Final = {"set cluster.version": "pass cluster=AetherCluster(name=…, release=…)"}
+HINTS: Final = {
+    "set cluster.version": "pass cluster=AetherCluster(name=…, release=…)",
+    **{f"set nodes = {nodes} in [cluster]": f"pass core_nodes={nodes}" for nodes in CORE_NODES},
+}
+"""The phrases of hints that name a key, each with its equivalent for a construct."""
 
 
 def annotate(scope: Construct, facts: ClusterFacts, others: Iterable[Problem] = ()) -> None:
     """Add each warning about a cluster once, even if the cluster consists of several constructs."""
     reported = _reported(scope.node.root)
     for problem in sorted({*find_warnings(facts), *_find_misspellings(facts), *others}):
-        text = str(
-            Problem(_name_argument(problem.path), problem.message, HINTS.get(problem.hint, problem.hint))
-        )
+        text = str(Problem(_name_argument(problem.path), problem.message, _reword_hint(problem.hint)))
         if (id(facts.cluster), text) not in reported:
             reported.add((id(facts.cluster), text))
             Annotations.of(scope).add_warning(text)
@@ -59,6 +62,12 @@ def known_ranges(cidrs: Sequence[str]) -> list[str]:
 def _find_misspellings(facts: ClusterFacts) -> Iterator[Problem]:
     for name, table in facts.cluster.settings.items():
         yield from find_misspelled_settings(table, [name], join_path("", name))
+
+
+def _reword_hint(hint: str) -> str:
+    for phrase, equivalent in HINTS.items():
+        hint = hint.replace(phrase, equivalent)
+    return hint
 
 
 def _name_argument(path: str) -> str:

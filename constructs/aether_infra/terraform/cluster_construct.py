@@ -95,7 +95,8 @@ class ClusterConstruct(Component, ClusterConstructShims):
         core_nodes: number of voting nodes: 3 (the default), 5 or 7.
         retiring_nodes: set to 2 to prepare the removal of the last two core nodes in the next deployment.
         min_nodes: minimum number of nodes, core nodes included; default: `core_nodes`.
-        max_nodes: maximum number of nodes, core nodes included; default: `min_nodes`.
+        max_nodes: maximum number of nodes, core nodes included; default: `min_nodes`. The others are workers, which
+            only forward requests. To add capacity, increase `core_nodes` or the size of the nodes.
         application_port: port of the deployed applications; default: 8070.
         environment: environment variables of the nodes. The map or its values can be references. For
             sensitive values, use `secrets`.
@@ -125,6 +126,8 @@ class ClusterConstruct(Component, ClusterConstructShims):
     """Who can reach the cluster. A subclass calls `_record_exposure`."""
     _namespace_name = SHARED_DEFAULTS.kubernetes.namespace
     """The nodes' Kubernetes namespace. A subclass that has the argument sets it."""
+    _idle_timeout_seconds = 0
+    """How long the load balancer waits for a response. A subclass that knows it sets it before `__init__`."""
     _log_group = ""
     """Where the nodes log, if the CLI cannot tell from the cluster's own resources."""
 
@@ -180,6 +183,7 @@ class ClusterConstruct(Component, ClusterConstructShims):
             heap_mib or self._DEFAULT_HEAP_MIB,
             retiring_nodes=retiring_nodes or 0,
         )
+        self.cluster = self.cluster.behind_load_balancer(self._idle_timeout_seconds)
         if self._has_node_arguments:
             self.cluster = _add_node_arguments(self.cluster, environment or {}, settings or {}, java_options)
         reject(self._check_node_arguments(settings or {}, java_options))

@@ -30,7 +30,7 @@ class ManagerArguments(MetaArguments, total=False):
 
 
 class ManagerConstruct(Component):
-    """The base class of each `Manager`: a service that adds and removes workers based on Aether's own metrics.
+    """The base class of each `Manager`: a service that scales, drains and replaces the workers.
 
     Disable the cluster's autoscaler, so that only the manager changes the number of workers.
 

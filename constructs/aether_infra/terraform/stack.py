@@ -138,7 +138,7 @@ class ClusterStack(TerraformStack, Generic[Section]):
             "cluster_name": cluster.name,
             "core_nodes": cluster.core_nodes,
             "min_nodes": cluster.min_nodes,
-            "max_nodes": cluster.max_nodes,
+            "max_nodes": cluster.node_limit,
             "release": cluster.release.runtime_name,
             # Older managers reject any other port name.
             "ports": {
@@ -152,6 +152,7 @@ class ClusterStack(TerraformStack, Generic[Section]):
             if self.managed
             else None,
             "drain_seconds": self.config.cloud.shutdown.deregistration_delay_seconds,
+            **({"workers_run_slices": True} if cluster.release.workers_run_slices else {}),
             **({"keep_autoscaler": True} if self.managed and self.autoscaled else {}),
         }
 

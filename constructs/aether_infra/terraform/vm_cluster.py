@@ -157,7 +157,7 @@ class VmClusterConstruct(ClusterConstruct, VmClusterShims, Generic[InstanceT, Gr
         return after
 
     def _add_workers(self, after: Dependencies) -> None:
-        if self.cluster.max_workers and (group := self._add_worker_group(after)):
+        if self.cluster.can_grow and (group := self._add_worker_group(after)):
             self.worker_group = group
             if self._scaling:
                 self._add_autoscaler(group, self._scaling)
