@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from aether_infra.terraform.cluster_construct import ClusterConstruct as ClusterConstruct
     from aether_infra.terraform.component import Component as Component
     from aether_infra.terraform.manager_construct import ManagerConstruct as ManagerConstruct
+    from aether_infra.terraform.moves import move_construct as move_construct
     from aether_infra.terraform.vm_cluster import VmClusterConstruct as VmClusterConstruct
 else:
     _MODULES = read_exports(__file__)
