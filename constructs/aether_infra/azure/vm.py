@@ -23,7 +23,7 @@ from aether_infra.azure.cluster import (
     find_secret_problems,
     find_vm_problems,
 )
-from aether_infra.azure.config import DEFAULTS, ZONES
+from aether_infra.azure.config import DEFAULTS, ZONES, round_idle_timeout
 from aether_infra.azure.identity import Identity
 from aether_infra.azure.lifecycle import DEFAULT_VM_SIZE
 from aether_infra.azure.load_balancer import Address, LoadBalancer
@@ -162,6 +162,7 @@ class VmCluster(AzureCluster, VmClusterConstruct[VirtualMachine, LinuxVirtualMac
             *find_address_problems(address, internal_address, network, public=shared.get("public", False)),
             *_find_image_problems(vm_image),
         ]
+        self._idle_timeout_seconds = round_idle_timeout(idle_timeout_seconds)
         super().__init__(scope, id_, image, heap_mib=heap_mib, secrets=secrets, problems=problems, **shared)
         self._claim_cluster_name(resource_group)
         self._check_heap(memory_mib(vm_size or DEFAULT_VM_SIZE), "vm_size")
@@ -242,9 +243,7 @@ class VmCluster(AzureCluster, VmClusterConstruct[VirtualMachine, LinuxVirtualMac
         core = evolve(machine, data_device=data_device(self.settings.vm_size))
         check_size(cluster, cloud_config(core), MAX_CUSTOM_DATA_BYTES)
         self._core_user_data = add_user_data(self, "core-user-data", core)
-        self.worker_user_data = (
-            add_user_data(self, "worker-user-data", machine) if cluster.max_workers else ""
-        )
+        self.worker_user_data = add_user_data(self, "worker-user-data", machine) if cluster.can_grow else ""
 
     def _add_nodes(self) -> None:
         """Add the core nodes, open their ports once they have joined, and add the workers."""
