@@ -5,23 +5,27 @@ from __future__ import annotations
 import json
 import signal
 import socket
+import time
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
 
+import cli_locks
 import cloud_cli
 import pytest
 import terraform_cli
 from deployed_cluster import CASES, LABELS, READY, Deployment
 from servers import reserve_port
 
+from aether_infra.cli.deploy import print_outcome
 from aether_infra.cli.main import run
 from aether_infra.cli.options import load_preflight
 from aether_infra.clouds import load_config
 from aether_infra.cluster.markers import WHOLE_RESTART
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.errors import CommandError
+from aether_infra.operations.lock import LockRecord
 from aether_infra.output_directory import EXTENSION
 from aether_infra.provisioning.deploy import Deployment as Run
 from aether_infra.provisioning.deployed import read_cluster
@@ -584,3 +588,80 @@ def test_init_shows_each_download(project: Deployment, capsys: pytest.CaptureFix
     (project.bin / "terraform").write_text("#!/bin/sh\necho '- Installing acme/cloud v1.0.0...'\n", "utf-8")
     TerraformStack(INFRASTRUCTURE, Path()).init()
     assert "  Installing acme/cloud v1.0.0...\n" in capsys.readouterr().err
+
+
+def seed_outdated_states() -> None:
+    seed_states()
+    state = terraform_cli.read_state(state_file(WORKLOAD))
+    terraform_cli.write_state(
+        state_file(WORKLOAD), state | {"kubernetes_deployment_v1.manager": {"replicas": 2}}
+    )
+
+
+def test_deploy_and_restart_exclude_each_other(
+    project: Deployment, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    seed_outdated_states()
+    cli_locks.write(project.bin, str(LockRecord(int(time.time()), "other", "ci@runner")), 1)
+    assert run(["deploy", "--yes"]) == 1
+    assert "ci@runner is restarting nodes of shop" in capsys.readouterr().err
+    assert project.calls("terraform apply") == []
+
+    cli_locks.write(project.bin, "", 2)
+    monkeypatch.setattr(TerraformStack, "apply", lambda *_: run(["restart", "--all"]))
+    assert run(["deploy", "--yes"]) == 0
+    assert capsys.readouterr().err.count("is restarting nodes of shop, or deploying it") == 2
+    assert cli_locks.read(project.bin)[0] == ""
+
+
+@pytest.mark.parametrize("command", ["kubectl create", "doctl kubernetes cluster kubeconfig show"])
+def test_deploy_needs_no_access_to_the_lock(
+    command: str, project: Deployment, capsys: pytest.CaptureFixture[str]
+) -> None:
+    project.create("doks", ANSWERS | {"fail": {command: "no"}, "then": [["terraform apply", {"fail": {}}]]})
+    seed_outdated_states()
+    assert run(["deploy", "--yes"]) == 0
+    assert "continuing without the lock" in capsys.readouterr().err.partition(": applying")[0]
+
+
+@pytest.mark.parametrize(
+    ("health", "is_new", "suggests"),
+    [
+        (Mock(has_applications=True), False, False),
+        (Mock(has_applications=False), False, True),
+        (None, False, False),
+        (None, True, True),
+    ],
+)
+def test_an_application_is_suggested_only_to_a_cluster_that_has_none(
+    health: Any,
+    deployed: Deployment,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    *,
+    is_new: bool,
+    suggests: bool,
+) -> None:
+    deployed.create("aws")
+    monkeypatch.setattr("aether_infra.cli.deploy.wait_until_healthy", lambda _: health)
+    print_outcome(load_config("aether.toml").section("aws"), is_new=is_new)
+    assert ("Next: aether-infra app deploy" in capsys.readouterr().out) == suggests
+
+
+def test_an_unfinished_update_of_the_pods_says_to_revert_first(
+    project: Deployment, capsys: pytest.CaptureFixture[str]
+) -> None:
+    seed_states()
+    address = "kubernetes_stateful_set_v1.core"
+    terraform_cli.write_state(state_file(WORKLOAD), {address: {"id": "core"}})
+    stack = TerraformStack(WORKLOAD, project.bin)
+    stack.plan()
+    start = {
+        "@message": "",
+        "type": "apply_start",
+        "hook": {"action": "update", "resource": {"addr": address}},
+    }
+    (project.bin / "terraform").write_text(f"#!/bin/sh\necho '{json.dumps(start)}'\nexit 1\n", "utf-8")
+    with pytest.raises(CommandError):
+        stack.apply()
+    assert "revert it and deploy" in capsys.readouterr().err

@@ -233,12 +233,12 @@ def test_the_verdict_of_deploy_waits_longer_for_the_manager_and_then_fails(
     monkeypatch.setattr(verdict, "SETTLE_SECONDS", 0)
     monkeypatch.setattr(verdict, "PAUSE_SECONDS", 0)
     starts = [
-        ["kubectl port-forward", {}],
-        ["kubectl port-forward", pods(PENDING_MANAGER | {"status": READY})],
+        ["kubectl get secret", {}],
+        ["kubectl get secret", pods(PENDING_MANAGER | {"status": READY})],
     ]
     deployed.create("kubernetes", pods(PENDING_MANAGER) | {"then": starts}, settings=MANAGER)
     assert verdict.wait_until_healthy(Target().find())
-    assert len(deployed.calls("kubectl port-forward")) == 2
+    assert len(deployed.calls("kubectl get secret")) == 2
 
     monkeypatch.setattr(verdict, "CAPACITY_SECONDS", 0)
     deployed.create("kubernetes", pods(PENDING_MANAGER), settings=MANAGER)

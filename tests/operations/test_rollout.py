@@ -192,7 +192,7 @@ def test_the_quorum_check_uses_the_api_that_the_nodes_serve(model: Model) -> Non
 def test_a_restart_never_loses_the_quorum(model: Model, capsys: pytest.CaptureFixture[str]) -> None:
     model.down = {"node-3"}
     assert run(["restart", "node-2"]) == 1
-    assert "node-2 was not restarted: the quorum needs 2" in capsys.readouterr().err
+    assert "node-2 was not restarted: node-3 is down" in capsys.readouterr().err
     assert model.restarts == []
     assert run(["restart", "node-2", "--force"]) == 0
     assert model.restarts == ["node-2"]

@@ -40,6 +40,7 @@ class _Task:
     health_status: str = "UNKNOWN"
     group: str = ""
     created_at: str = ""
+    stop_code: str = ""
     stopped_reason: str = ""
     enable_execute_command: bool = False
     containers: list[_Container] = field(factory=list)
@@ -181,7 +182,8 @@ class Tasks(Inventory):
 
     def _explain(self, node: PlatformNode, stopped: _Task | None) -> PlatformNode:
         if stopped:
-            return node.down(f"{node.reason}. Its last task stopped: {stopped.explain_stop()}")
+            reason = f"{node.reason}. Its last task stopped: {stopped.explain_stop()}"
+            return node.failed(reason) if stopped.stop_code == "TaskFailedToStart" else node.down(reason)
         if (service := self.services.get(node.name)) and (events := self._read_status(service).events):
             return node.down(f"{node.reason}. {events[0].message}")
         return node

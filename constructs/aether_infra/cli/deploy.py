@@ -96,11 +96,12 @@ def command(
                     confirm=lambda question: yes or click.confirm(printable(question), abort=True, err=True),
                     allow_destructive=allow_destructive,
                     ignore_existing=ignore_existing,
+                    plan_only=plan_only,
                 )
                 plans = deployment.plan()
                 if not plan_only:
                     deployment.apply(plans)
-                    print_outcome(section)
+                    print_outcome(section, is_new=not target.deployed.resources)
 
 
 def print_warnings(config: AetherConfig, today: date) -> None:
@@ -116,8 +117,8 @@ def show_plan(stack: TerraformStack, review: Review, *, full: bool) -> None:
     print_review(stack.name, review)
 
 
-def print_outcome(section: CloudSection) -> None:
-    """Wait for the cluster, and print its health, its URL and the next command."""
+def print_outcome(section: CloudSection, *, is_new: bool) -> None:
+    """Wait for the cluster, and print its health, its URL and how to deploy its first application."""
     cluster = read_cluster(section)
     if health := wait_until_healthy(cluster):
         echo(f"Cluster is healthy: {health.summary}")
@@ -125,5 +126,7 @@ def print_outcome(section: CloudSection) -> None:
         echo(f"Application URL: {url}")
         if cluster.is_internal:
             echo("Only pods can reach that URL. `aether-infra tunnel` forwards it to this computer.")
+    if not is_new and (health is None or health.has_applications):
+        return  # The suggested files could replace an application that runs.
     command = shlex.join(["aether-infra", "app", "deploy", *section_options(section)])
     echo(f"Next: {command} {suggest_application(Path(section.config.source).parent)}")

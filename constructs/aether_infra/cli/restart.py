@@ -34,7 +34,7 @@ def command(name: str | None, target: Target, *, every: bool, force: bool, yes: 
     aether-infra restart node-2
     aether-infra restart --all
 
-    A core node restarts only while the others have a quorum without it, and the next one waits until it has rejoined.
+    A core node restarts only if all others are up or it is down itself. The next one waits until it has rejoined.
     Aether 1.0.0-rc1 and later can only restart all core nodes at once, which causes downtime.
     An interrupted --all continues where it stopped if you run it again within an hour.
     """

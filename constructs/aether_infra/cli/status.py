@@ -15,6 +15,7 @@ from aether_infra.cli.terminal import echo, print_table
 from aether_infra.errors import CommandError
 from aether_infra.operations.connection import open_access
 from aether_infra.operations.health import check_access, check_cluster
+from aether_infra.progress import report
 from aether_infra.provisioning.terraform import run_terraform
 
 
@@ -52,6 +53,8 @@ def command(target: Target, url: str | None, outputs: BinaryIO | None) -> None:
     if not health.problems:
         echo(f"Cluster is healthy: {health.summary}\n")
     print_table([("NODE", "ROLE", "STATUS"), *health.nodes])
+    if health.saturation:
+        report(f"warning: {health.saturation}")
     health.raise_problems()
 
 

@@ -40,6 +40,10 @@ class _Cause:
     message: str = ""
     last_transition_time: str = ""
 
+    def describe(self) -> list[str]:
+        """The message of a terminated container is the end of its log, whose last line has the cause."""
+        return list(filter(None, [self.reason, self.message.strip().rpartition("\n")[2]]))
+
 
 @frozen
 class _ContainerState:
@@ -68,13 +72,21 @@ class _PodStatus:
         causes = [self.condition("PodScheduled")]
         for container in (*self.init_container_statuses, *self.container_statuses):
             if not container.ready:
-                causes += [container.state.waiting, container.last_state.terminated]
+                state = container.state
+                causes += [
+                    state.waiting,
+                    state.terminated if state.terminated.reason else container.last_state.terminated,
+                ]
         return causes
+
+    @property
+    def has_failed(self) -> bool:
+        return any(FAILURE.search(each.reason) for each in self.list_causes())
 
     @property
     def is_stuck(self) -> bool:
         """Whether a container has failed, or the pod has not become ready within a Deployment's deadline."""
-        if any(FAILURE.search(each.reason) for each in self.list_causes()):
+        if self.has_failed:
             return True
         since = (
             self.condition("Ready").last_transition_time
@@ -99,10 +111,9 @@ class _Pod:
             return node.down("Terminating")
         if self.status.condition("Ready").status == "True":
             return node
-        details = [text for each in self.status.list_causes() for text in (each.reason, each.message) if text]
-        return node.down(
-            ": ".join([self.status.phase.replace("Running", "Running, but not ready"), *details])
-        )
+        details = [text for each in self.status.list_causes() for text in each.describe()]
+        reason = ": ".join([self.status.phase.replace("Running", "Running, but not ready"), *details])
+        return node.failed(reason) if self.status.has_failed else node.down(reason)
 
 
 @frozen

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from aether_infra.operations.diagnosis import explain_nodes
 from aether_infra.plural import count
 from aether_infra.progress import report
 from aether_infra.remote.access import ClusterAccess
@@ -48,4 +49,4 @@ def _worker_problems(access: ClusterAccess, *, are_missing: bool) -> list[str]:
     if stuck or not are_missing:
         return stuck
     waiting = (node for node in access.nodes.inspect("worker") if not node.ready)
-    return [f"the worker {node.name} is not ready: {node.reason}" for node in waiting]
+    return [f"the worker {node.name} is not ready: {node.reason}" for node in explain_nodes(access, waiting)]

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import shlex
 import time
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack
 from http import HTTPStatus
@@ -14,10 +16,12 @@ from aether_infra.applications import observed, responses
 from aether_infra.applications.desired import SharedState, write_key
 from aether_infra.applications.observed import Membership
 from aether_infra.cluster.api_keys import Permission
-from aether_infra.cluster.slots import REPAIR_COMMAND
+from aether_infra.cluster.saturation import describe_saturation
 from aether_infra.errors import AetherInfraError, CommandError, Remedy
 from aether_infra.operations.capacity import find_capacity_problems
 from aether_infra.operations.connection import NoRouteError, find_key, open_api
+from aether_infra.operations.diagnosis import describe_nodes, explain_nodes
+from aether_infra.operations.membership import read_views
 from aether_infra.plural import count
 from aether_infra.progress import report
 from aether_infra.remote.access import ClusterAccess
@@ -33,6 +37,11 @@ NOT_CONNECTED: Final = "not connected"
 REJOIN_REMEDY: Final = "To bring back the core nodes, with a few minutes of downtime"
 WRITE_REMEDY: Final = "If writes still fail in ten minutes, restart the nodes"
 """Until then, the supervisors may repair the cluster, with less risk: see `repair-writes.sh`."""
+VOTER_REMEDY: Final = "If it still votes in two minutes, restart the nodes"
+"""A new worker votes until the leader demotes it, and its supervisor stops it if that takes too long."""
+START_REMEDY: Final = (
+    "A restart does not help a node that cannot start. Fix the cause or revert your last change, and deploy"
+)
 STORAGE_PROBLEMS: Final = {
     "unwritable": "/data is full or read-only",
     "incomplete": "it cannot download a JAR",
@@ -72,6 +81,9 @@ class ClusterHealth:
     remedies: Sequence[Remedy] = ()
     core_is_healthy: bool = False
     """True if there are problems, but only with the manager or the workers."""
+    saturation: str = ""
+    """A warning if the core nodes lack CPU. The cluster still counts as healthy."""
+    has_applications: bool = False
 
     def raise_problems(self) -> None:
         """Raise an `UnhealthyError` if there is any problem."""
@@ -89,8 +101,9 @@ def check_access(access: ClusterAccess) -> ClusterHealth:
         AccessError: neither the nodes nor the platform can be queried.
     """
     with ExitStack() as stack:
-        health = check_cluster(_connect(access, stack), access.cluster.command("restart --all"))
-    if any(node.status == NOT_CONNECTED for node in health.nodes):
+        health = check_cluster(_connect(access, stack), access)
+    connected = sum(node.role == "core" and node.status != NOT_CONNECTED for node in health.nodes)
+    if health.problems and connected < access.cluster.core_nodes:
         health = _explain_missing_core_nodes(access, health)
     capacity = find_capacity_problems(access, sum(node.role == "worker" for node in health.nodes))
     core_is_healthy = bool(capacity) and not health.problems
@@ -113,18 +126,32 @@ def _connect(access: ClusterAccess, stack: ExitStack) -> ManagementApi:
 
 
 def _explain_missing_core_nodes(access: ClusterAccess, health: ClusterHealth) -> ClusterHealth:
+    connected = {
+        access.cluster.release.slot_of(row.name) for row in health.nodes if row.status != NOT_CONNECTED
+    }
     try:
-        down = [_describe_node(node) for node in access.nodes.inspect("core") if not node.ready]
+        listed = access.nodes.inspect("core")
     except AccessError:
         return health
-    return evolve(health, problems=health.problems + down)
+    nodes = explain_nodes(access, [node for node in listed if not (node.ready and node.name in connected)])
+    remedies = _choose_remedies(access, nodes, health.remedies)
+    return evolve(health, problems=[*health.problems, *describe_nodes(nodes)], remedies=remedies)
+
+
+def _choose_remedies(
+    access: ClusterAccess, nodes: Iterable[PlatformNode], others: Sequence[Remedy]
+) -> Sequence[Remedy]:
+    if not any(node.cannot_start and node.role == "core" for node in nodes):
+        return others
+    # A team deploys its own stack with its own tool.
+    return [access.cluster.remedy(START_REMEDY, "deploy")] if access.cluster.section else []
 
 
 def _diagnose(access: ClusterAccess, error: AetherInfraError, *, is_down: bool) -> AetherInfraError:
     """Turn a failure to reach the nodes into an error that includes the platform's view of them."""
     lines = [error.message]
     try:
-        nodes = access.nodes.inspect(*ROLES)
+        nodes = explain_nodes(access, access.nodes.inspect(*ROLES))
     except WrongClusterError:
         raise
     except AccessError as other:
@@ -133,16 +160,12 @@ def _diagnose(access: ClusterAccess, error: AetherInfraError, *, is_down: bool) 
         if is_down:
             return UnhealthyError(lines, error.remedies)
         return AccessError("\n  ".join(lines), remedies=error.remedies)
-    lines += map(_describe_node, nodes)
+    lines += describe_nodes(nodes)
     if is_down or not all(node.ready for node in nodes if node.role == "core"):
-        return UnhealthyError(lines, error.remedies)
+        return UnhealthyError(lines, _choose_remedies(access, nodes, error.remedies))
     if capacity := find_capacity_problems(access, sum(node.ready for node in nodes if node.role == "worker")):
         return CapacityError([*capacity, *lines], error.remedies)
     return UnreachableError("\n  ".join(lines), remedies=error.remedies)
-
-
-def _describe_node(node: PlatformNode) -> str:
-    return f"the platform reports {node.name} as {'running' if node.ready else f'down: {node.reason}'}"
 
 
 def _list_nodes(nodes: Membership) -> list[NodeRow]:
@@ -166,12 +189,22 @@ def _summarize(nodes: Membership) -> str:
     return summary
 
 
-def check_cluster(api: ManagementApi, restart_command: str = REPAIR_COMMAND) -> ClusterHealth:
-    """Find every problem of a cluster. `restart_command` restarts all of its nodes."""
-    nodes = observed.read_membership(api)
+def check_cluster(api: ManagementApi, access: ClusterAccess | None = None) -> ClusterHealth:
+    """Find every problem of a cluster. Without `access`, only the nodes behind the URL of `api` are queried."""
+    views = read_views(api, access)
+    nodes = views[0]
     problems = list(_node_problems(api, nodes))
     summary = _summarize(nodes)
+    if (
+        len({view.leader for view in views if view.leader}) > 1
+    ):  # A test write could commit on the wrong side.
+        problems.append(_describe_leaders(views))
+        return ClusterHealth(problems, summary, _list_nodes(nodes), [_reunite(views, access)])
+    restart_command = _command(access, "restart --all")
     remedies = [Remedy(REJOIN_REMEDY, [restart_command])] if _has_lost_core_nodes(api, nodes) else []
+    if voters := _find_voting_workers(api, nodes):
+        problems += [f"{name} votes, although it is not a core node" for name in voters]
+        remedies.append(Remedy(VOTER_REMEDY, [restart_command]))
     if not nodes.leader or not api.routes.blueprints:
         return ClusterHealth(problems, summary, _list_nodes(nodes), remedies)
     write_problems = list(_write_problems(api))
@@ -187,7 +220,41 @@ def check_cluster(api: ManagementApi, restart_command: str = REPAIR_COMMAND) -> 
     problems += _storage_problems(api, state, nodes)
     if problems and state.locks:
         problems.append("a deployment is in progress")
-    return ClusterHealth(problems, summary, _list_nodes(nodes), remedies)
+    cpu = [state.cpu[node] for node in nodes.connected_core if node in state.cpu]
+    saturation = describe_saturation(cpu, len(nodes.core))
+    return ClusterHealth(
+        problems, summary, _list_nodes(nodes), remedies, saturation=saturation, has_applications=bool(desired)
+    )
+
+
+def _command(access: ClusterAccess | None, words: str) -> str:
+    return access.cluster.command(words) if access else shlex.join(["aether-infra", *words.split()])
+
+
+def _describe_leaders(views: Sequence[Membership]) -> str:
+    opinions = sorted(f"{view.observer} names {view.leader or 'none'}" for view in views)
+    return f"the core nodes disagree about the leader: {', '.join(opinions)}"
+
+
+def _reunite(views: Sequence[Membership], access: ClusterAccess | None) -> Remedy:
+    """Restart the minority. That needs `--force`, because the quorum check could query a node on the wrong side."""
+    [(leader, votes)] = Counter(view.leader for view in views if view.leader).most_common(1)
+    if votes < views[0].quorum:
+        purpose = "If they still disagree in two minutes, restart all nodes, which can cause downtime"
+        return Remedy(purpose, [_command(access, "restart --all --force")])
+    minority = sorted(view.observer for view in views if view.leader != leader)
+    purpose = (
+        "If they still disagree in two minutes, restart the minority, which loses what only it has written"
+    )
+    return Remedy(purpose, [_command(access, f"restart {name} --force") for name in minority])
+
+
+def _find_voting_workers(api: ManagementApi, nodes: Membership) -> list[str]:
+    if not (nodes.workers and api.routes.roles):
+        return []
+    with api.expecting("list of nodes"):
+        voters = {each["nodeId"] for each in api.fetch(api.routes.roles)["nodes"] if each["role"] == "CORE"}
+    return sorted(voters.intersection(nodes.connected).difference(nodes.core))
 
 
 def _has_lost_core_nodes(api: ManagementApi, nodes: Membership) -> bool:

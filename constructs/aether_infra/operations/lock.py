@@ -26,6 +26,7 @@ from aether_infra.remote.executables import AccessError, ExecutableError, waitin
 RENEW_SECONDS = 30.0
 EXPIRY_SECONDS: Final = 180
 """Leaves room for a few failed renewals, and for clocks that differ by a minute."""
+UNLOCKED_WARNING: Final = "warning: continuing without the lock, so make sure that nobody else restarts nodes"
 RECORD: Final = re.compile(
     r"(?P<time>[0-9]{1,12})/(?P<token>[^/]*)/(?P<owner>[^/]*)"
     r"/(?P<step>[^/@]*)(?:@(?P<advanced>[0-9]{1,12}))?/(?P<done>[^/]*)/(?P<last_worker>[^/]*)"
@@ -147,7 +148,7 @@ class OperationLock:
         left = record.time + EXPIRY_SECONDS - time.time()
         if record.token not in {"", self._token} and left > 0:
             raise LockedError(
-                f"{record.owner} is restarting nodes of {self._cluster}. Run this command again when "
+                f"{record.owner} is restarting nodes of {self._cluster}, or deploying it. Run this command again when "
                 f"that has finished. If that command was killed, its lock expires in {left:.0f} s"
             )
         return record, version
@@ -179,7 +180,7 @@ def hold_lock(access: ClusterAccess, *, force: bool = False) -> Iterator[Operati
             raise CommandError(
                 f"cannot lock {access.cluster.name}, so nothing was changed: {error}"
             ) from None
-        report(f"warning: continuing without the lock, so make sure that nobody else restarts nodes: {error}")
+        report(f"{UNLOCKED_WARNING}: {error}")
     try:
         yield lock
     finally:

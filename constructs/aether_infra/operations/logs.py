@@ -48,6 +48,9 @@ LEVEL_NAME: Final = re.compile(rf"\b(?:{'|'.join(LEVELS)})\b")
 COLOR: Final = re.compile(r"\x1b\[[\d;]*m")
 STACK_TRACE: Final = re.compile(r"\s|Caused by: |[\w.$]+(?:Exception|Error)\b")
 SUPERVISOR: Final = "aether-infra: "
+CANNOT_START: Final = f"{SUPERVISOR}the node cannot start: "
+NOT_READY: Final = f"{SUPERVISOR}not ready: "
+JOINED: Final = f"{SUPERVISOR}the node has joined its cluster"
 BOOKKEEPING: Final = re.compile(rf"\bConfig [a-z ]+: {re.escape(PREFIX)}")
 """Aether logs each write of our lock and our records, and reports it as an event (`DynamicConfigManager.java` and
 `ClusterEventAggregator.java`, 1.0.0-alpha)."""
@@ -70,6 +73,8 @@ class LevelFilter:
         return self.minimum is None or level >= self.minimum
 
     def _find_level(self, source: str, text: str) -> Level:
+        if text.startswith(CANNOT_START):
+            return Level.ERROR
         if text.startswith(SUPERVISOR):  # It only says why a node waits, stops or restarts.
             return Level.WARN
         if STACK_TRACE.match(text):

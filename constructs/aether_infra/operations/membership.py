@@ -2,25 +2,101 @@
 
 from __future__ import annotations
 
-from attrs import frozen
+from collections.abc import Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+from attrs import evolve, field, frozen
 
 from aether_infra.applications.observed import Membership, read_membership
+from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP, blocking_nodes
 from aether_infra.operations.connection import open_api
 from aether_infra.remote.access import ClusterAccess
+from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import AccessError
-from aether_infra.remote.management_api import ApiError
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.remote.management_api import ApiError, ManagementApi
+from aether_infra.remote.nodes import MISSING, PlatformNode, add_missing_core_nodes
+from aether_infra.remote.tunnels import LOOPBACK
+
+VIEW_SECONDS: Final = 10
+SAMPLES_PER_NODE: Final = 3
+"""A load balancer chooses the node for each request, so it is queried several times. It can still miss a node."""
+
+
+def has_quorum(view: Membership) -> bool:
+    """Whether an observer can speak for the cluster. One that is cut off lists nobody, and can still name a leader."""
+    return len(view.connected_core) >= view.quorum and view.leader in view.connected
+
+
+def judge_nodes(
+    cluster: DeployedCluster, nodes: Iterable[PlatformNode], views: Sequence[Membership]
+) -> dict[str, str]:
+    """Return the state of each core node for `blocking_nodes`, given the views of the nodes that have responded."""
+    slot_of = cluster.release.slot_of
+    trusted = next(filter(has_quorum, views), None)
+    observers = {slot_of(view.observer) for view in views}
+
+    def judge(node: PlatformNode) -> str:
+        if trusted is None:
+            is_stopped = cluster.is_on_vms and not node.ready and node.reason != MISSING
+            return DOWN if is_stopped or node.name in observers else UNKNOWN
+        if node.name not in map(slot_of, trusted.connected):
+            return DOWN
+        return UP if node.ready else UNKNOWN  # Its peers list a node for a while after it has stopped.
+
+    return {node.name: judge(node) for node in nodes}
+
+
+def read_views(api: ManagementApi, access: ClusterAccess | None) -> list[Membership]:
+    """Read the view of the node behind `api`, followed by those of the other core nodes that respond."""
+    first = read_membership(api)
+    if api.routes.node_status != api.routes.status:  # The leader responds for every node.
+        return [first]
+    if access and not access.management_url:
+        nodes = [node for node in access.nodes.find("core") if node.name != first.observer]
+        with ThreadPoolExecutor(8) as pool:
+            views = list(filter(None, pool.map(partial(_read_through_tunnel, api, access), nodes)))
+    else:
+        views = list(_sample_views(api, SAMPLES_PER_NODE * len(first.core)))
+    others = {*first.core} - {first.observer}
+    return [first, *{view.observer: view for view in views if view.observer in others}.values()]
+
+
+def _read_through_tunnel(api: ManagementApi, access: ClusterAccess, node: PlatformNode) -> Membership | None:
+    with suppress(AccessError, ApiError), access.tunnels.open([node]) as (_, port, _):
+        return read_membership(evolve(api, url=f"http://{LOOPBACK}:{port}").within(VIEW_SECONDS))
+    return None
+
+
+def _sample_views(api: ManagementApi, samples: int) -> Iterator[Membership]:
+    api = api.within(VIEW_SECONDS)
+    for _ in range(samples):
+        with suppress(ApiError):
+            yield read_membership(api)
+
+
+def describe_blockers(names: Iterable[str], states: dict[str, str]) -> str:
+    """Say which core nodes are not up."""
+    return ", ".join(
+        f"{name} is down" if states[name] == DOWN else f"{name} is not known to be up" for name in names
+    )
 
 
 @frozen
 class CoreStatus:
     """The core nodes at one moment, by their names on the platform."""
 
-    healthy: frozenset[str] = frozenset()
-    """The nodes that Aether lists and that the platform reports as ready."""
+    states: dict[str, str] = field(factory=dict)
     leader: str = ""
     problem: str = ""
     """What is wrong with the cluster as a whole."""
+
+    @property
+    def healthy(self) -> frozenset[str]:
+        """The nodes that Aether lists and that the platform reports as ready."""
+        return frozenset(name for name, state in self.states.items() if state == UP)
 
 
 @frozen
@@ -45,12 +121,16 @@ class MembershipProbe:
             membership = self.read()
         except (AccessError, ApiError) as error:
             return CoreStatus(problem=error.message)
-        slot_of = self.access.cluster.release.slot_of
-        connected = set(map(slot_of, membership.connected))
-        healthy = frozenset(node.name for node in self.access.nodes.find("core") if node.ready) & connected
-        if (leader := slot_of(membership.leader)) in connected:
-            return CoreStatus(healthy, leader)
-        return CoreStatus(healthy, problem="the cluster has no leader")
+        cluster = self.access.cluster
+        nodes = self.access.nodes.find("core")
+        if not cluster.namespace:  # The list of pods already has the missing ones.
+            nodes = add_missing_core_nodes(cluster, nodes, ("core",))
+        states = judge_nodes(cluster, nodes, [membership])
+        if has_quorum(membership):
+            return CoreStatus(states, cluster.release.slot_of(membership.leader))
+        if membership.leader in membership.connected:
+            return CoreStatus(states, problem=f"{membership.observer} has no quorum")
+        return CoreStatus(states, problem="the cluster has no leader")
 
     def count_workers(self) -> int:
         """Count the workers that Aether lists; 0 if it does not respond."""
@@ -60,15 +140,12 @@ class MembershipProbe:
             return 0
 
     def quorum_problem(self, without: PlatformNode) -> str:
-        """Report that the other core nodes have no quorum without a node."""
+        """Report why a core node may not stop."""
         core = self.read_core()
-        others = sorted(core.healthy - {without.name})
-        quorum = self.access.cluster.core_nodes // 2 + 1
-        if core.problem or len(others) >= quorum:
+        if core.problem:
             return core.problem
-        return (
-            f"the quorum needs {quorum} other healthy core nodes, but has {len(others)} ({', '.join(others)})"
-        )
+        states = {without.name: UNKNOWN, **core.states}
+        return describe_blockers(blocking_nodes(without.name, states), states)
 
     def missing_core_problem(self) -> str:
         """Report core nodes that are not healthy."""

@@ -10,6 +10,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from aether_infra.cluster.quorum import DOWN
 from aether_infra.errors import CommandError
 from aether_infra.operations.lock import OperationLock, Progress
 from aether_infra.operations.manager import list_workers, open_manager, replace_worker
@@ -107,12 +108,16 @@ class RollingRestart:
         nodes = self.access.nodes.find("core")
         healthy = {node.name for node in nodes if node.ready}
         leader = ""
+        down = set()
         # If no node responds, the quorum check reports it.
         if self.probe and (core := self.probe.read_core()).healthy:
             healthy &= core.healthy
             leader = core.leader
+            down = {name for name, state in core.states.items() if state == DOWN}
         # Nodes that are down restart first, and the leader last, so that there is only one election.
-        for node in sorted(nodes, key=lambda node: (node.name in healthy, node.name == leader)):
+        for node in sorted(
+            nodes, key=lambda node: (node.name not in down, node.name in healthy, node.name == leader)
+        ):
             number = node.name.rpartition("-")[2]
             if not (self._is_done(number) and node.name in healthy):
                 self._restart_core(node)

@@ -52,6 +52,8 @@ class ApplyProgress:
     """Called every few seconds while Terraform waits for a core node."""
     notices: list[str] = field(factory=list)
     """The errors and warnings so far."""
+    is_updating_pods: bool = False
+    """Whether an update of the core nodes' StatefulSet has started, and has not succeeded."""
     _creating: dict[str, ResourceChange] = field(factory=dict)
 
     def read(self, event: Event) -> None:
@@ -67,6 +69,8 @@ class ApplyProgress:
             self._creating[event.address] = change
         elif event.type in {"apply_complete", "apply_errored"}:
             self._creating.pop(event.address, None)
+        if change.type == CORE_NODES and event.action == "update":
+            self.is_updating_pods = event.type != "apply_complete"
         if text := _describe(event, change):
             report(f"  [{change.node_id}] {text}" if change.node_id else f"  {text}")
         if event.type == "apply_progress" and event.action != "delete" and _waits_for_nodes(change):

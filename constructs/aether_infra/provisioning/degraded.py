@@ -2,57 +2,95 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import suppress
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import contextmanager
 
-from aether_infra.applications.observed import read_membership
+from aether_infra.cluster.quorum import DOWN, UNKNOWN, blocking_nodes
 from aether_infra.cluster.resource_types import core_node_types, has_role
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import AetherInfraError
 from aether_infra.operations.connection import READ_ROLES, find_key, open_access, open_api
+from aether_infra.operations.diagnosis import explain_nodes
+from aether_infra.operations.membership import describe_blockers, has_quorum, judge_nodes, read_views
 from aether_infra.progress import report
 from aether_infra.provisioning.deployed import read_cluster
-from aether_infra.remote.deployment import WrongClusterError
+from aether_infra.remote.deployment import DeployedCluster, WrongClusterError
+from aether_infra.remote.nodes import PlatformNode
 from aether_infra.review.finding import Finding, destructive
 from aether_infra.review.plan import Plan, ResourceChange
 
 
-def review_degraded(section: CloudSection, plan: Plan) -> Iterator[Finding]:
-    """Yield a finding if the plan's first restart would take a second core node down."""
-    restarted = sorted(
-        filter(_restarts_unchecked, plan.resource_changes), key=lambda each: each.node_id or ""
-    )
+def review_degraded(section: CloudSection, plan: Plan, *, plan_only: bool = False) -> Iterator[Finding]:
+    """Yield a finding if the plan would stop a core node that may not stop.
+
+    Args:
+        section: the cloud's table.
+        plan: the plan of its infrastructure.
+        plan_only: the plan is only reviewed, so the caller may have a role that cannot reach the nodes.
+    """
+    existing = {
+        each.node_id: each
+        for each in plan.resource_changes
+        if each.node_id and each.type in core_node_types() and each.change.before is not None
+    }
+    restarted = sorted(name for name, change in existing.items() if _restarts_unchecked(change))
     if not restarted:
         return
-    first = restarted[0]
-    is_up = read_core_nodes(section)
-    down = [name for name, up in is_up.items() if not up]
-    has_quorum = len(is_up) - len(down) > len(is_up) // 2
-    if down and has_quorum and first.node_id not in down:
-        message = (
-            f"{', '.join(down)} is down, and the update would first restart {first.node_id}. Repair it, such as with "
-            f"`aether-infra restart {down[0]}`, and deploy again"
-        )
-        yield destructive("quorum", message, first)
+    states = _read_states(section, existing.keys())
+    for position, name in enumerate(restarted):
+        # The update continues only once the earlier nodes run again.
+        blockers = [each for each in blocking_nodes(name, states) if each not in restarted[:position]]
+        if not blockers:
+            continue
+        down = [each for each in blockers if states[each] == DOWN]
+        message = f"{describe_blockers(blockers, states)}, and the update would stop {name}. {_advise(section, down)}"
+        if plan_only and not down:
+            report(f"warning: {message}")
+        else:
+            yield destructive("quorum", message, existing[name])
+        return
 
 
-def read_core_nodes(section: CloudSection) -> dict[str, bool]:
-    """Whether each core node is up, according to the cluster or else to the platform; empty if neither responds."""
+def _advise(section: CloudSection, down: Sequence[str]) -> str:
+    cluster = DeployedCluster.of(section)
+    if down:
+        return f"Repair {down[0]}, such as with `{cluster.command(f'restart {down[0]}')}`, and deploy again"
+    return f"Deploy again once `{cluster.command('status')}` reaches the nodes and finds them healthy"
+
+
+def _read_states(section: CloudSection, existing: Collection[str]) -> dict[str, str]:
+    """Observe the nodes that have a VM, and those that the cluster still expects."""
+    states = dict.fromkeys(sorted(existing), UNKNOWN)
+    with _warning_on_failure(), open_access(read_cluster(section), verify=False) as access:
+        access.identity.verify()
+        views = []
+        with _warning_on_failure(), open_api(access, find_key(access, READ_ROLES)) as api:
+            views = read_views(api, access)
+        listed = (name for view in views for name in view.core if api.routes.topology)
+        expected = {*existing, *map(access.cluster.release.slot_of, listed)}
+        if any(map(has_quorum, views)):
+            nodes = [PlatformNode("core", name, "") for name in sorted(expected)]
+        else:
+            nodes = explain_nodes(
+                access, [node for node in access.nodes.inspect("core") if node.name in expected]
+            )
+        states |= judge_nodes(access.cluster, nodes, views)
+    return states
+
+
+@contextmanager
+def _warning_on_failure() -> Iterator[None]:
     try:
-        with open_access(read_cluster(section), verify=False) as access:
-            access.identity.verify()
-            with suppress(AetherInfraError), open_api(access, find_key(access, READ_ROLES)) as api:
-                members = read_membership(api)
-                return {name: name in members.connected for name in members.core}
-            return {node.name: node.ready for node in access.nodes.inspect("core")}
+        yield
     except WrongClusterError:
         raise
     except AetherInfraError as error:
-        report(f"warning: cannot check that all core nodes are up before the first one restarts: {error}")
-        return {}
+        report(f"warning: cannot check that the core nodes are up: {error}")
 
 
 def _restarts_unchecked(change: ResourceChange) -> bool:
-    if change.change.before is None or not change.node_id or has_role(change.type, "checked_node"):
+    if has_role(change.type, "checked_node"):
         return False
-    return bool(change.differences.keys() & core_node_types().get(change.type, ()))
+    if change.deletes:  # Droplets and Oracle VMs get a new size or new settings only with `-replace`.
+        return change.creates
+    return bool(change.differences.keys() & core_node_types()[change.type])

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 
 from attrs import frozen
 
 from aether_infra.cluster.names import OVERRIDE_VARIABLE
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import AetherInfraError, BlockedError, CommandError
+from aether_infra.operations.connection import open_access
+from aether_infra.operations.lock import UNLOCKED_WARNING, hold_lock
 from aether_infra.progress import report
 from aether_infra.provisioning import refusals
 from aether_infra.provisioning.adoption import adopt_leftovers
@@ -19,6 +22,7 @@ from aether_infra.provisioning.stack import TerraformStack
 from aether_infra.provisioning.target import VerifiedStack, VerifiedTarget
 from aether_infra.provisioning.template_metadata import keep_foreign_metadata
 from aether_infra.provisioning.terraform import command_line
+from aether_infra.remote.executables import AccessError
 from aether_infra.review.changes import Review
 from aether_infra.review.losses import review_plan
 from aether_infra.review.plan import PROTECTED, Plan, list_changes
@@ -35,6 +39,7 @@ class Deployment:
     """Asks a question, and raises an exception unless the operator agrees."""
     allow_destructive: bool = False
     ignore_existing: bool = False
+    plan_only: bool = False
 
     def plan(self) -> dict[str, Plan]:
         """Plan and review all stacks, except a workload that has to wait for its infrastructure."""
@@ -57,10 +62,28 @@ class Deployment:
         return plans
 
     def apply(self, plans: dict[str, Plan]) -> None:
-        """Apply the stacks in order. A workload is planned again, because it reads the infrastructure's outputs."""
-        first, *workloads = self.target.stacks
-        if any(map(list_changes, plans.values())):
+        """Ask for confirmation, and apply the plans while no other command restarts nodes."""
+        has_changes = any(map(list_changes, plans.values()))
+        if has_changes:
             self.confirm(f"Apply these changes to {self.target}?")
+        may_change = has_changes or len(plans) < len(self.target.stacks)
+        with ExitStack() as held:
+            if may_change and all(stack.deployed.resources for stack in self.target.stacks):
+                self._lock(held)
+            self._apply_in_order(plans)
+
+    def _lock(self, held: ExitStack) -> None:
+        """Take the lock of `restart` and `key` if it is reachable, because a deployment needs no access to nodes."""
+        try:
+            access = held.enter_context(open_access(self.target.deployed, verify=False))
+            access.identity.verify()
+            held.enter_context(hold_lock(access, force=True))
+        except (AccessError, LookupError) as error:  # An interrupted deployment leaves an incomplete state.
+            report(f"{UNLOCKED_WARNING}: {error}")
+
+    def _apply_in_order(self, plans: dict[str, Plan]) -> None:
+        """A workload is planned again, because it reads the infrastructure's outputs."""
+        first, *workloads = self.target.stacks
         self._apply(first)
         for stack in workloads:
             if stack.name not in plans:
@@ -93,7 +116,10 @@ class Deployment:
     def _review(self, plans: dict[str, Plan]) -> None:
         """Show plans with their findings, and block destructive changes."""
         reviews = {
-            name: Review(plan, (*review_plan(plan), *review_degraded(self.target.section, plan)))
+            name: Review(
+                plan,
+                (*review_plan(plan), *review_degraded(self.target.section, plan, plan_only=self.plan_only)),
+            )
             for name, plan in plans.items()
         }
         reviewed = [(stack, reviews[stack.name]) for stack in self.target.stacks if stack.name in reviews]

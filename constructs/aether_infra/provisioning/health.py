@@ -34,7 +34,7 @@ def wait_until_healthy(cluster: DeployedCluster) -> ClusterHealth | None:
         WrongClusterError: the cloud's CLI points to another place than the provider.
     """
     report("checking the cluster's health")
-    started = time.monotonic()
+    started = core_healthy_at = time.monotonic()
     reported = ""
     while True:
         try:
@@ -42,8 +42,11 @@ def wait_until_healthy(cluster: DeployedCluster) -> ClusterHealth | None:
         except WrongClusterError:
             raise
         except AetherInfraError as error:
-            allowed = CAPACITY_SECONDS if isinstance(error, CapacityError) else SETTLE_SECONDS
-            is_last = time.monotonic() - started >= allowed
+            if isinstance(error, CapacityError):
+                core_healthy_at = time.monotonic()
+                is_last = core_healthy_at - started >= CAPACITY_SECONDS
+            else:  # A worker that joins late votes for a moment, so the time counts anew.
+                is_last = time.monotonic() - core_healthy_at >= SETTLE_SECONDS
             # Only a load balancer can still open a route.
             may_open = cluster.section and cluster.section.management_cidrs and not cluster.namespace
             if isinstance(error, UnreachableError) and (is_last or not may_open):

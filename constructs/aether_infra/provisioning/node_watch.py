@@ -13,6 +13,7 @@ from attrs import define, field
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import AetherInfraError
 from aether_infra.operations.connection import open_access
+from aether_infra.operations.diagnosis import explain_nodes
 from aether_infra.progress import report
 from aether_infra.provisioning.deployed import read_cluster
 from aether_infra.remote.nodes import PlatformNode
@@ -36,7 +37,7 @@ class NodeWatch:
         """Query the platform in the background, so that Terraform's output is not held up."""
         if time.monotonic() < self._next_query or (self._thread and self._thread.is_alive()):
             return
-        self._thread = Thread(target=self._query, daemon=True)
+        self._thread = Thread(target=self.query, daemon=True)
         self._thread.start()
 
     def stop(self) -> None:
@@ -45,14 +46,15 @@ class NodeWatch:
         if self._thread:
             self._thread.join(STOP_SECONDS)
 
-    def _query(self) -> None:
+    def query(self) -> None:
+        """Query the platform and the logs, and report what has changed."""
         # During a first deployment, the state may not have what a query needs yet.
         with (
             suppress(AetherInfraError, LookupError, OSError),
             open_access(read_cluster(self.section), verify=False) as access,
         ):
             access.identity.verify_account()
-            self.show(access.nodes.inspect("core"))
+            self.show(explain_nodes(access, access.nodes.inspect("core")))
         self._next_query = time.monotonic() + PAUSE_SECONDS
 
     def show(self, nodes: list[PlatformNode]) -> None:
@@ -62,9 +64,9 @@ class NodeWatch:
             self._seen[node.name] = node
             if self._stopped.is_set():
                 return
-            if not node.ready and (before is None or before.reason != node.reason):
+            if node.reason and (before is None or before.reason != node.reason):
                 report(f"  [{node.name}] is not ready: {node.reason}")
-            elif node.ready and before and (not before.ready or before.target != node.target):
+            elif not node.reason and before and (before.reason or before.target != node.target):
                 report(f"  [{node.name}] is ready")
 
 

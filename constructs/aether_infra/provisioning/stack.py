@@ -48,6 +48,11 @@ IDENTITY_BUG: Final = re.compile(r"(?ms)Unexpected Identity Change.*^kubernetes_
 """After an apply has timed out, the Kubernetes provider rejects its own state. From any other provider, this error
 means that the resource is in another account."""
 IDENTITY_ISSUE: Final = "https://github.com/hashicorp/terraform-provider-kubernetes/issues/2779"
+GATE_DENIED: Final = re.compile(r'\b(?:endpoints|pods) "[^"]+" is forbidden')
+REVERT_FIRST: Final = (
+    "warning: the update of the core nodes is unfinished. If the change is broken, revert it and deploy before you do "
+    "anything else: until then, every pod that is replaced gets it too"
+)
 LOCK_ID: Final = re.compile(r"(?s)Error acquiring the state lock.*?\bID(?:=|: +)(\S+)")
 
 
@@ -211,6 +216,11 @@ class TerraformStack:
         lock = next(filter(None, map(LOCK_ID.search, notices)), None)
         if lock and not self.state_file:  # The lock of a local state ends with its process.
             return refusals.state_locked(self.name, command_line(self.directory), lock[1])
+        if any(map(GATE_DENIED.search, notices)):
+            message += (
+                ". The rollout gate needs `get` on pods and endpoints. Grant that, or accept less protection with "
+                "rollout_gate = false in [cloud.kubernetes]"
+            )
         Initialization(self.directory).invalidate()  # The state may need a provider that is not installed.
         return CommandError(message)
 
@@ -234,6 +244,8 @@ class TerraformStack:
                     self.directory, *arguments, on_line=read, list_at_risk=progress.list_at_risk
                 )
         finally:
+            if progress.is_updating_pods:
+                report(REVERT_FIRST)
             check_saved(self.directory, command_line(self.directory))
         if not succeeded:
             message = f"applying {self.name} failed: fix the reported error and run the command again"

@@ -85,6 +85,11 @@ class DeployedCluster:
         return int(self.outputs.get("ports", {}).get("application", Ports().application))
 
     @property
+    def is_on_vms(self) -> bool:
+        """Whether the platform knows only the nodes' VMs, and not their containers."""
+        return self.compute in {"ec2", "vm"}
+
+    @property
     def is_internal(self) -> bool:
         """Whether the applications' URL resolves only inside the Kubernetes cluster."""
         return (urlsplit(self.outputs.get("application_url") or "").hostname or "").endswith(".svc")

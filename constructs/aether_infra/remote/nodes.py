@@ -26,10 +26,18 @@ class PlatformNode:
     """False if the platform reports that it is down or has not passed the rollout gate."""
     reason: str = field(default="", eq=False)
     """Why it is not ready, in the platform's words."""
+    cannot_start: bool = field(default=False, eq=False)
+    """Whether its last start has failed. The platform retries by itself, so another restart does not help."""
+    log_error: str = field(default="", eq=False)
+    """Why its log, which may have a better reason, cannot be read."""
 
     def down(self, reason: str) -> PlatformNode:
         """Return a copy that is not ready."""
         return evolve(self, ready=False, reason=reason)
+
+    def failed(self, reason: str) -> PlatformNode:
+        """Return a copy that cannot start."""
+        return evolve(self.down(reason), cannot_start=True)
 
 
 class Inventory(ABC):

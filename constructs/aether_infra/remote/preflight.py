@@ -246,9 +246,10 @@ class Preflight(Generic[Section]):
         """Return the capacity of the on-demand workers that run outside Kubernetes."""
         if self.section.in_kubernetes or getattr(self.section, "spot", False):
             return []
-        runtime = self.stack["output"]["runtime"]["value"]
-        core_nodes = runtime["core_nodes"]
-        return [Capacity(size, runtime["min_nodes"] - core_nodes, runtime["max_nodes"] - core_nodes)]
+        section = self.section
+        return [
+            Capacity(size, section.min_nodes - section.core_nodes, section.max_nodes - section.core_nodes)
+        ]
 
     def check_zone(self, zones: Iterable[str]) -> CheckResult:
         """Check that one of the public DNS zones contains `cloud.domain`."""

@@ -1,0 +1,69 @@
+"""Says why a node is not ready. A platform knows at most that a container has exited, so this reads its log."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta
+from functools import partial
+from typing import Final
+
+from attrs import evolve
+
+from aether_infra.operations.logs import CANNOT_START, JOINED, NOT_READY, SUPERVISOR
+from aether_infra.remote.access import ClusterAccess
+from aether_infra.remote.executables import AccessError
+from aether_infra.remote.logs import LogEntry
+from aether_infra.remote.nodes import MISSING, PlatformNode
+
+LOOK_BACK: Final = timedelta(minutes=15)
+"""Longer than the platforms' pauses between two starts of a container."""
+
+
+def explain_nodes(access: ClusterAccess, nodes: Iterable[PlatformNode]) -> list[PlatformNode]:
+    """Add what each node's supervisor has logged about its start. This also works without permission for the logs."""
+    with ThreadPoolExecutor(8) as pool:
+        return list(pool.map(partial(_explain, access), nodes))
+
+
+def describe_nodes(nodes: Sequence[PlatformNode]) -> Iterator[str]:
+    """Describe each node in one line, and say once why the logs cannot be read."""
+    for node in nodes:
+        if node.ready:
+            yield _join(f"the platform reports {node.name} as running", node.reason)
+        else:
+            yield f"the platform reports {node.name} as down: {node.reason}"
+    if error := next((node.log_error for node in nodes if node.log_error), ""):
+        yield f"the logs cannot be read: {error}"
+
+
+def _explain(access: ClusterAccess, node: PlatformNode) -> PlatformNode:
+    if CANNOT_START in node.reason:  # Kubernetes has quoted the log.
+        return node.failed(node.reason)
+    if node.cannot_start or node.reason == MISSING or (node.ready and not access.cluster.is_on_vms):
+        return node
+    try:
+        line = _find_cause(access.logs.read(node, datetime.now(UTC) - LOOK_BACK))
+    except AccessError as error:
+        return evolve(node, log_error=error.message)
+    if not line:
+        return node
+    reason = _join(node.reason, f"Its log says: {line.removeprefix(NOT_READY).removeprefix(SUPERVISOR)}")
+    return node.failed(reason) if line.startswith(CANNOT_START) else evolve(node, reason=reason)
+
+
+def _find_cause(entries: Iterable[LogEntry]) -> str:
+    """Return the last fatal error since the node has joined, or else its last reason for not being ready."""
+    failure = waiting = ""
+    for entry in sorted(entries, key=lambda entry: entry.time):
+        if entry.text.startswith(JOINED):
+            failure = waiting = ""
+        elif entry.text.startswith(CANNOT_START):
+            failure = entry.text
+        elif entry.text.startswith(NOT_READY):
+            waiting = entry.text
+    return (failure or waiting).rstrip()
+
+
+def _join(*sentences: str) -> str:
+    return ". ".join(filter(None, sentences))

@@ -1,0 +1,170 @@
+"""`status`, `deploy` and `logs` say why a node does not start or is not ready."""
+
+from __future__ import annotations
+
+import json
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+from deployed_cluster import LABELS, READY, TASKS, Deployment, Servers, task
+
+from aether_infra.cli.main import run
+from aether_infra.cli.target import Target
+from aether_infra.operations.logs import CANNOT_START, JOINED, NOT_READY
+from aether_infra.provisioning import node_watch
+
+CAUSE = "java.lang.UnsatisfiedLinkError: failed to map segment"
+FATAL = CANNOT_START + CAUSE
+LEADERLESS = f"{NOT_READY}the core nodes have no leader"
+LOG_RULE = {"destinations": [{"log_analytics": [{"workspace_resource_id": "w"}]}]}
+
+
+def list_pods(container: dict[str, Any]) -> dict[str, Any]:
+    statuses = [READY, {"phase": "Running", "containerStatuses": [container]}, READY]
+    pods = [
+        {
+            "metadata": {"name": f"aether-node-{number}", "uid": f"p{number}", "labels": LABELS},
+            "status": status,
+        }
+        for number, status in enumerate(statuses)
+    ]
+    return {"kubectl get pods": {"items": pods}}
+
+
+def create(deployed: Deployment, case: str, *lines: str, **others: Any) -> None:
+    """Create a cluster whose node 1 runs on its platform, and has logged some lines."""
+    now = datetime.now(UTC)
+    time = now.isoformat()
+    answers = {
+        "aws ecs describe-tasks": {"tasks": [*TASKS[:2], task("node-1", 1, healthStatus="UNKNOWN")]},
+        "aws ecs describe-services": {"services": []},
+        "aws logs filter-log-events": {
+            "events": [
+                {"timestamp": int(now.timestamp() * 1000), "logStreamName": stream, "message": line}
+                for stream in ("node-1/aether/t1", "ip-10-0-1-5.us-west-2.compute.internal")
+                for line in lines
+            ]
+        },
+        "az vm get-instance-view": {"statuses": [{"code": "PowerState/running"}]},
+        "az monitor log-analytics workspace show": {"customerId": "c"},
+        "az monitor log-analytics query": [
+            {"TimeGenerated": time, "Computer": "shop-node-1", "SyslogMessage": line} for line in lines
+        ],
+        "gcloud logging read *": [
+            {"timestamp": time, "jsonPayload": {"instance": {"name": "shop-node-1"}, "message": line}}
+            for line in reversed(lines)
+        ],
+        "kubectl logs *": "\n".join(f"[pod/aether-node-1/aether] {time} {line}" for line in lines),
+        "oci compute instance list": {"data": [{"id": "i1", "lifecycle-state": "RUNNING"}]},
+        "ssh root@192.0.2.1": "\n".join(
+            json.dumps({"__REALTIME_TIMESTAMP": int(now.timestamp() * 1e6), "MESSAGE": line})
+            for line in lines
+        ),
+    }
+    resources = [("azurerm_monitor_data_collection_rule", LOG_RULE)]
+    deployed.create(case, answers | list_pods({}) | others, resources=resources)
+
+
+@pytest.fixture(autouse=True)
+def without_node_1(deployed: Deployment, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The other nodes respond, and cannot write, for which `status` normally advises a restart."""
+    answer = Servers.answer
+    status = {
+        "nodeId": "node-2",
+        "cluster": {"leaderId": "node-2", "nodes": [{"id": "node-2"}, {"id": "node-3"}]},
+    }
+
+    def respond(servers: Servers, method: str, path: str, body: bytes) -> Any:
+        return status if path == "/api/status" else answer(servers, method, path, body)
+
+    monkeypatch.setattr(Servers, "answer", respond)
+    monkeypatch.setenv("AETHER_API_KEY", "admin-key")
+    deployed.servers.accepts_writes = False
+
+
+def watch_deployment() -> None:
+    watch = node_watch.NodeWatch(Target().find().section)
+    watch.query()
+
+
+@pytest.mark.parametrize(
+    "case",
+    [
+        "gcp-vm",
+        *(
+            pytest.param(each, marks=pytest.mark.slow)
+            for each in ("aws", "aws-ec2", "azure-vm", "droplets", "kubernetes")
+        ),
+    ],
+)
+def test_each_command_shows_a_fatal_error(
+    case: str, deployed: Deployment, capsys: pytest.CaptureFixture[str]
+) -> None:
+    create(deployed, case, JOINED, FATAL, LEADERLESS)
+    assert run(["status"]) == 1
+    error = capsys.readouterr().err
+    assert f"Its log says: the node cannot start: {CAUSE}\n" in error
+    assert error.endswith("$ aether-infra deploy\n")
+    assert "restart --all" not in error
+
+    watch_deployment()
+    assert CAUSE in capsys.readouterr().err
+
+    node = "aether-node-1" if case == "kubernetes" else "node-1"
+    assert run(["logs", "--node", node, "--level", "error"]) == 0
+    assert capsys.readouterr().out.endswith(f"{FATAL}\n")
+
+
+def test_the_cause_is_shown_if_no_node_responds(
+    deployed: Deployment, capsys: pytest.CaptureFixture[str]
+) -> None:
+    create(deployed, "gcp-vm", FATAL, down=["shop-node-1"])
+    assert run(["status"]) == 1
+    assert f"node-1 as down: Its log says: the node cannot start: {CAUSE}" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("case", ["gcp-vm", "kubernetes"])
+def test_deploy_names_a_missing_leader_and_no_error_that_is_over(
+    case: str, deployed: Deployment, capsys: pytest.CaptureFixture[str]
+) -> None:
+    create(deployed, case, FATAL, JOINED, LEADERLESS)
+    watch_deployment()
+    error = capsys.readouterr().err
+    assert "Its log says: the core nodes have no leader\n" in error
+    assert CAUSE not in error
+
+
+@pytest.mark.parametrize(
+    ("container", "expected"),
+    [
+        ({"state": {"waiting": {"reason": "ErrImagePull"}}}, "ErrImagePull"),
+        (
+            {"state": {"terminated": {"reason": "Error", "message": f"a stack trace\n{FATAL}\n"}}},
+            f"Error: {FATAL}",
+        ),
+    ],
+)
+def test_a_pod_is_explained_without_its_logs(
+    container: dict[str, Any], expected: str, deployed: Deployment, capsys: pytest.CaptureFixture[str]
+) -> None:
+    create(deployed, "kubernetes", **list_pods(container))
+    assert run(["status"]) == 1
+    error = capsys.readouterr().err
+    assert f"{expected}\n" in error
+    assert "restart --all" not in error
+    assert deployed.calls("kubectl logs") == []
+
+
+@pytest.mark.parametrize(
+    ("case", "expected"),
+    [("gcp-vm", "PERMISSION_DENIED"), pytest.param("oracle-vm", "sudo journalctl", marks=pytest.mark.slow)],
+)
+def test_status_says_why_it_cannot_read_the_logs(
+    case: str, expected: str, deployed: Deployment, capsys: pytest.CaptureFixture[str]
+) -> None:
+    create(deployed, case, fail={"gcloud logging read": "PERMISSION_DENIED"})
+    assert run(["status"]) == 1
+    error = capsys.readouterr().err
+    assert "node-1 is not connected to node-2" in error
+    assert expected in error.partition("the logs cannot be read: ")[2]
