@@ -13,7 +13,7 @@ import tempfile
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 
 from aether_infra.clouds import CLOUDS
 from aether_infra.config.aether_config import AetherConfig
@@ -21,7 +21,9 @@ from aether_infra.errors import MissingExtraError, OutputError
 from aether_infra.toolkit.selection import find_extra, uses_terrain
 
 if TYPE_CHECKING:
-    from cdktf import App
+    from cdktf import App, TerraformOutput
+
+    from aether_infra.terraform.stack import ClusterStack
 
 Part: TypeAlias = Sequence[tuple[Path, AetherConfig]]
 """The clusters that one process synthesizes, each with its output directory."""
@@ -67,8 +69,19 @@ def build_app(
             extra = find_extra(cloud.extra)
             stacks = [cloud.load_class("stack", extra)(app, id_, config)] if cloud.has_infrastructure else []
             if config.section(cloud.name).in_kubernetes:
-                cloud.load_class("workload", extra)(app, f"{id_}-workload", config, *stacks)
+                stacks.append(cloud.load_class("workload", extra)(app, f"{id_}-workload", config, *stacks))
+            _repeat_url(*stacks)
     return app
+
+
+def _repeat_url(first: ClusterStack[Any], *workloads: ClusterStack[Any]) -> None:
+    """End a deployment with the URL. Outputs are printed in alphabetical order, and `runtime` fills a screen."""
+    description = "The same as application_url"
+    output = cast("TerraformOutput", first.node.find_child("output-application_url"))
+    first.add_output("url", description, output.value)
+    for stack in workloads:  # The infrastructure's state has no outputs after an interrupted destroy.
+        url = f"data.terraform_remote_state.{first.backend.name}.outputs.application_url"
+        stack.add_output("url", description, f'${{try({url}, "")}}')
 
 
 @contextmanager

@@ -7,6 +7,8 @@ import hashlib
 HASH_LENGTH = 6
 OVERRIDE_VARIABLE = "aether_allow_destructive"
 """The Terraform variable with which a user accepts a loss of quorum or data."""
+DESTROY_GUARD = "aether-destroy-guard"
+"""The `terraform_data` resource that stops a destroy before it deletes anything."""
 
 
 def contains_token(text: str) -> bool:

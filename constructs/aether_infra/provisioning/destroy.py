@@ -9,6 +9,7 @@ from copy import deepcopy
 
 from attrs import define, field
 
+from aether_infra.cluster.names import DESTROY_GUARD
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.load import set_attribute
 from aether_infra.config.section import CloudSection
@@ -116,7 +117,10 @@ def _destroy_with_workload(
 
 
 def _unprotect(stack: VerifiedStack) -> None:
-    disable_protection(stack, stack.read_state(), stack.place.preflight.switches)
+    state = stack.read_state()
+    disable_protection(stack, state, stack.place.preflight.switches)
+    if (guard := f"terraform_data.{DESTROY_GUARD}") in state:  # It would insist on a complete apply.
+        stack.forget(guard)
 
 
 def _delete_workers(target: VerifiedTarget, *, force: bool) -> None:
