@@ -312,8 +312,10 @@ class AwsCluster(CloudCluster):
 
 
 def _find_network_problems(networks: Mapping[str, Network | ExistingNetwork | None]) -> Iterator[str]:
-    """Yield a problem for arguments that are in different VPCs."""
+    """Yield a problem for a VPC without subnets, and for arguments that are in different VPCs."""
     given = [(name, network) for name, network in networks.items() if network]
+    if given and not given[0][1].zones:
+        yield "network has no subnets for the nodes: pass private_subnet_ids to the ExistingNetwork"
     for (name, network), (other_name, other) in pairwise(given):
         are_new = isinstance(network, Network) and isinstance(other, Network)
         if network.vpc_id != other.vpc_id and (are_new or not contains_token(network.vpc_id + other.vpc_id)):

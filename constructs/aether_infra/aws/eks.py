@@ -21,6 +21,7 @@ from aether_infra.aws.config import DEFAULTS, NodeOs
 from aether_infra.aws.eks_addons import DENY_LOG_GROUPS, Addons
 from aether_infra.aws.identity import ServiceRole, Statement
 from aether_infra.aws.ids import construct_id, iterate
+from aether_infra.aws.limits import GROUP_RULES, PUBLIC_EKS_CIDRS, find_missing_subnets
 from aether_infra.aws.logs import Logs
 from aether_infra.aws.monitoring import Metric
 from aether_infra.aws.node_groups import NodePool
@@ -38,9 +39,10 @@ from aether_infra.kubernetes.names import (
     core_pod_names,
 )
 from aether_infra.kubernetes.pools import NODE_POOL, SYSTEM_POOL
-from aether_infra.terraform.arguments import to_operand
+from aether_infra.terraform.arguments import find_references, reject, to_operand
 from aether_infra.terraform.cloud_cluster import find_cidr_problems
 from aether_infra.terraform.cluster_construct import ComputeType
+from aether_infra.terraform.component import warn_in_team_stack
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.replacement import defer_deletion
 from aether_infra.terraform.signature import validated
@@ -117,7 +119,7 @@ class EksCluster(AwsCluster):
         shutdown: ShutdownConfig = ShutdownConfig(),  # noqa: B008 - frozen
         **shared: Unpack[AwsArguments],
     ) -> None:
-        problems = find_cidr_problems(authorized_cidrs=authorized_cidrs)
+        problems = [*find_cidr_problems(authorized_cidrs=authorized_cidrs), *find_references(node_os=node_os)]
         super().__init__(scope, id_, image, secrets=secrets, problems=problems, **shared)
         self._record_exposure(authorized_cidrs=authorized_cidrs)
         self.namespace = self._namespace_name = namespace
@@ -133,6 +135,7 @@ class EksCluster(AwsCluster):
         self.network.add_endpoints(*ENDPOINTS)
         private_cidrs = [cidr for cidr in authorized_cidrs if contains_token(cidr) or is_private(cidr)]
         public_cidrs = [cidr for cidr in authorized_cidrs if cidr not in private_cidrs]
+        self._check_limits(public_cidrs, private_cidrs)
         self.eks_cluster = self._add_control_plane(
             public_cidrs,
             kubernetes_version=kubernetes_version,
@@ -165,6 +168,16 @@ class EksCluster(AwsCluster):
             )
             for pod in pods
         }
+
+    def _check_limits(self, public_cidrs: Sequence[str], private_cidrs: Sequence[str]) -> None:
+        rules = len(private_cidrs) + 2  # The instances and the control plane have one each.
+        problems = [
+            *PUBLIC_EKS_CIDRS.find_errors("authorized_cidrs", len(public_cidrs)),
+            *GROUP_RULES.find_errors("authorized_cidrs", rules),
+            *find_missing_subnets("private_subnet_ids", len(self.network.zones), "EKS"),
+        ]
+        reject(map(str, problems))
+        warn_in_team_stack(self, lambda: GROUP_RULES.find_warnings("authorized_cidrs", rules))
 
     def _add_control_plane(
         self,
@@ -238,7 +251,7 @@ class EksCluster(AwsCluster):
     def _add_pod_roles(self, secrets: Mapping[str, str]) -> None:
         """Add the roles of the Aether nodes and of the cluster autoscaler."""
         self.node_role = self._application_role = self._add_pod_role(
-            "node", self.namespace, SERVICE_ACCOUNT, read_statements(secrets, self.kms_key_arn)
+            "node", self.namespace, SERVICE_ACCOUNT, read_statements(secrets, self.kms_key_arn, scope=self)
         )
         if self.autoscaled:
             self._add_pod_role(

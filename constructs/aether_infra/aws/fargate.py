@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, Unpack
 
-from cdktf import ITerraformDependable, TerraformResource, TerraformResourceLifecycle
+from cdktf import ITerraformDependable, TerraformResource, TerraformResourceLifecycle, Token
 from cdktf_cdktf_provider_aws.appautoscaling_policy import AppautoscalingPolicy
 from cdktf_cdktf_provider_aws.appautoscaling_target import AppautoscalingTarget
 from cdktf_cdktf_provider_aws.data_aws_ecs_cluster import DataAwsEcsCluster
@@ -24,19 +24,27 @@ from aether_infra.aws.cluster import AwsArguments, AwsCluster
 from aether_infra.aws.config import DEFAULTS, AwsConfig, ContainerInsights
 from aether_infra.aws.file_system import NFS_PORT, FileSystem
 from aether_infra.aws.identity import ServiceRole
+from aether_infra.aws.limits import SERVICE_SUBNETS, TASK_CONTAINERS
 from aether_infra.aws.logs import Logs
 from aether_infra.aws.monitoring import Metric, average_cpu
 from aether_infra.aws.rollout import RolloutGate
 from aether_infra.aws.secrets import read_statements
 from aether_infra.aws.sizes import FARGATE_SIZES, nearest_task_memory
-from aether_infra.aws.task import EXEC_LABEL, allow_exec, container, log_configuration, needs_compression
+from aether_infra.aws.task import (
+    EXEC_LABEL,
+    allow_exec,
+    check_task_size,
+    container,
+    log_configuration,
+    needs_compression,
+)
 from aether_infra.cluster.cluster import DATA_PATH, USER_ID, spread
 from aether_infra.cluster.sizes import heap_for_memory, memory_for_heap
 from aether_infra.cluster.tags import Role, node_tags
 from aether_infra.config.checks import number, string
 from aether_infra.config.cloud import ScalingConfig, ShutdownConfig
 from aether_infra.config.section import Architecture
-from aether_infra.terraform.arguments import check_argument, check_items
+from aether_infra.terraform.arguments import check_argument, check_items, find_references, reject
 from aether_infra.terraform.cluster_construct import ComputeType
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.replacement import takeover_settings
@@ -111,6 +119,7 @@ class FargateCluster(AwsCluster):
     ) -> None:
         problems = [
             *_find_size_problems(cpu, memory_mib),
+            *find_references(architecture=architecture),
             *_find_conflicts(ecs_cluster, container_insights, file_system),
         ]
         data_network = file_system.network if isinstance(file_system, FileSystem) else None
@@ -173,11 +182,13 @@ class FargateCluster(AwsCluster):
         Raises:
             ValueError: an argument is invalid, the name is taken, or the task has too little memory.
         """
+        reject(find_references(name=name, memory_mib=memory_mib))
         check_argument("name", name, string(r"[A-Za-z0-9][\w-]{0,62}", "letters, digits, _ and -", "otel"))
         check_argument("memory_mib", memory_mib or 6, number(6, 122880, "MiB"))
         check_items("secrets", secrets, AwsConfig.secret_reference)
         if name in {"aether", *self._sidecars}:
             raise ValueError(f"the tasks already have a container {name!r}: use another name")
+        TASK_CONTAINERS.enforce(f"sidecar {name}", len(["aether", *self._sidecars, name]))
         if memory_mib:
             self._make_room(memory_mib)
         self._sidecars[name] = {
@@ -187,7 +198,10 @@ class FargateCluster(AwsCluster):
             "essential": False,
             "restartPolicy": {"enabled": True},
         }
-        statements = [*self.registry.pull_statements(image, self), *read_statements(secrets or {})]
+        statements = [
+            *self.registry.pull_statements(image, self),
+            *read_statements(secrets or {}, scope=self),
+        ]
         self.execution_role.add_policy(f"sidecar-{name}", statements)
         self.execution_role.retain(statements)
         self._start_after(self.execution_role.policies[-1])
@@ -197,10 +211,12 @@ class FargateCluster(AwsCluster):
 
     def _make_room(self, sidecar_mib: int) -> None:
         """Grow the tasks until one more sidecar fits."""
+        if Token.is_unresolved(self.memory_mib):
+            return
         reserved = sidecar_mib + sum(each.get("memory", 0) for each in self._sidecars.values())
         needed = memory_for_heap(int(self.cluster.heap_mib)) + reserved
         if needed > self.memory_mib:
-            larger = [size for size in FARGATE_SIZES[self.cpu_units] if size >= needed]
+            larger = [size for size in FARGATE_SIZES.get(self.cpu_units, ()) if size >= needed]
             if self._has_memory_argument or not larger:
                 raise ValueError(
                     f"node and sidecars need {needed} MiB: raise the cluster's memory_mib or cpu"
@@ -376,6 +392,7 @@ class FargateCluster(AwsCluster):
     def _add_workers(
         self, dependencies: Sequence[ITerraformDependable], scaling: ScalingConfig | None
     ) -> None:
+        SERVICE_SUBNETS.enforce("private_subnet_ids", len(self.network.zones))
         scope = Construct(self, "workers")
         if not self.service_prefix:  # on an existing ECS cluster, this would overwrite its capacity providers
             providers = EcsClusterCapacityProviders(
@@ -484,6 +501,7 @@ class FargateCluster(AwsCluster):
         containers = [each | logging for each in (self._container(node_id), *self._sidecars.values())]
         if needs_compression(self.cluster, self.secrets.references, containers):
             containers[0]["command"] = self.cluster.compressed_start_command[1:]
+            check_task_size(self, containers)
         return encode_json(containers)
 
     def _container(self, node_id: str | None) -> dict[str, Any]:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable, Sequence
 from typing import Any, Final, Literal
 
 from attrs import evolve, frozen
-from cdktf import ITerraformDependable, TerraformResource, TerraformResourceLifecycle
+from cdktf import Annotations, ITerraformDependable, TerraformResource
 from cdktf_cdktf_provider_aws.data_aws_iam_policy_document import (
     DataAwsIamPolicyDocument,
     DataAwsIamPolicyDocumentStatement,
@@ -19,14 +20,15 @@ from cdktf_cdktf_provider_aws.iam_role_policy_attachment import IamRolePolicyAtt
 from constructs import Construct
 
 from aether_infra.aws.account import account_id, partition
+from aether_infra.aws.limits import INLINE_POLICIES
 from aether_infra.cluster.markers import RETAINED_POLICY
 from aether_infra.cluster.names import contains_token, resource_name
 from aether_infra.terraform.arguments import is_unknown
 from aether_infra.terraform.stable_id import stable_id
+from aether_infra.terraform.strings import TOKEN
+from aether_infra.terraform.tree import once_per_construct
 
-MAX_INLINE_CHARACTERS: Final = 10_240
-"""The limit for all inline policies of a role together, without whitespace. Source:
-https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_iam-quotas.html"""
+TYPICAL_ARN_LENGTH: Final = 50
 
 
 @frozen
@@ -88,12 +90,32 @@ def _estimate_size(statements: Iterable[Statement]) -> int:
     """Overestimate the characters of a policy. A list that is unknown until apply can have any size."""
 
     def size(value: str) -> int:
-        return MAX_INLINE_CHARACTERS if is_unknown([value]) else len(value) + 3 + 100 * contains_token(value)
+        return (
+            INLINE_POLICIES.maximum if is_unknown([value]) else len(value) + 3 + 100 * contains_token(value)
+        )
 
     return 50 + sum(
         60 + 120 * len(each.conditions) + sum(map(size, [each.sid, *each.actions, *each.resources]))
         for each in statements
     )
+
+
+def _measure_size(statements: Iterable[Statement], *, unknown_length: int) -> int:
+    """The characters of a policy as IAM counts them, if each value that is unknown until apply has a given length."""
+
+    def encode(values: Sequence[str]) -> str | list[str]:
+        texts = ["x" * unknown_length if is_unknown([each]) else each for each in set(values)]
+        texts = [TOKEN.sub("x" * unknown_length, each) for each in texts]
+        return texts[0] if len(texts) == 1 else texts
+
+    encoded = []
+    for statement in statements:
+        fields: dict[str, Any] = {"Sid": statement.sid, "Effect": statement.effect}
+        fields |= {"Action": encode(statement.actions), "Resource": encode(statement.resources)}
+        for each in statement.conditions:
+            fields.setdefault("Condition", {}).setdefault(each.test, {})[each.variable] = encode(each.values)
+        encoded.append(fields)
+    return len(json.dumps({"Version": "2012-10-17", "Statement": encoded}, separators=(",", ":")))
 
 
 class ServiceRole(Construct):
@@ -137,6 +159,7 @@ class ServiceRole(Construct):
         self.name = self.role.name
         self._grants: list[Statement] = []
         self._inline: dict[str, Sequence[Statement]] = {}
+        self._has_size_warning = False
         self._retained: list[Statement] = []
         self._rollout: list[ITerraformDependable] = []
         self.policies: list[IamRolePolicy | IamRolePolicyAttachment] = [
@@ -160,7 +183,23 @@ class ServiceRole(Construct):
             document = policy_document(self, f"{name}-document", statements)
             self.policies.append(IamRolePolicy(self, name, name=name, role=self.role.name, policy=document))
             self._inline[name] = statements
+            self._check_size()
             self._update_retained_policy()
+
+    def _check_size(self) -> None:
+        policies = self._inline.values()
+        likely = sum(_measure_size(each, unknown_length=TYPICAL_ARN_LENGTH) for each in policies)
+        if likely <= INLINE_POLICIES.maximum:
+            return
+        INLINE_POLICIES.enforce(
+            self.node.path, sum(_measure_size(each, unknown_length=1) for each in policies)
+        )
+        if not self._has_size_warning:
+            self._has_size_warning = True
+            Annotations.of(self).add_warning(
+                f"may need more than the {INLINE_POLICIES.maximum} {INLINE_POLICIES.unit} that AWS allows, "
+                f"depending on values that are unknown until apply ({INLINE_POLICIES.hint})"
+            )
 
     def retain(
         self, statements: Sequence[Statement] = (), *, until: Sequence[ITerraformDependable] = ()
@@ -184,7 +223,7 @@ class ServiceRole(Construct):
         self.node.try_remove_child(RETAINED_POLICY)
         self.node.try_remove_child(document_id)
         copies = [evolve(each, sid=f"{each.sid}{index}") for index, each in enumerate(self._retained, 1)]
-        if sum(map(_estimate_size, [*self._inline.values(), copies])) <= MAX_INLINE_CHARACTERS:
+        if sum(map(_estimate_size, [*self._inline.values(), copies])) <= INLINE_POLICIES.maximum:
             IamRolePolicy(
                 self,
                 RETAINED_POLICY,
@@ -204,6 +243,7 @@ class ServiceRole(Construct):
                 self._grants.append(Statement(f"Grant{len(self._grants) + 1}", actions, group))
         document: Any = self.node.try_find_child("grants-document")
         if document:
+            self._check_size()
             document.put_statement(list(map(_render, self._grants)))
             self._update_retained_policy()
         else:
@@ -215,7 +255,7 @@ def _check_grant(actions: Sequence[str], resources: Sequence[Construct | str]) -
     for name, items in (("actions", actions), ("resources", resources)):
         if not isinstance(items, list | tuple) or not items:
             raise ValueError(f"{name} must be a list with at least one item")
-    if wrong := [each for each in actions if ":" not in each and not is_unknown([each])]:
+    if wrong := [each for each in actions if ":" not in each and not contains_token(each)]:
         raise ValueError(f"actions must be IAM actions such as 's3:GetObject'; got {wrong}")
 
 
@@ -239,6 +279,8 @@ def configure_roles(
 ) -> None:
     """Set the permissions boundary and the path of all IAM roles that a stack or construct already contains.
 
+    A role of your own keeps the path, boundary and lifecycle that you gave it.
+
     Args:
         scope: the stack or construct.
         permissions_boundary_arn: the policy that limits the roles' permissions.
@@ -248,8 +290,34 @@ def configure_roles(
     for each in resources:
         type_ = getattr(each, "terraform_resource_type", "") if isinstance(each, TerraformResource) else ""
         if permissions_boundary_arn and type_ == "aws_iam_role":
-            each.permissions_boundary = permissions_boundary_arn
-        if path and type_ in {"aws_iam_role", "aws_iam_instance_profile"}:
-            each.path = path
-            if not each.name_input:  # running nodes keep the old role until they are replaced
-                each.lifecycle = TerraformResourceLifecycle(create_before_destroy=True)
+            _set_default(each, "permissions_boundary", permissions_boundary_arn)
+        if (
+            path
+            and type_ in {"aws_iam_role", "aws_iam_instance_profile"}
+            and _set_default(each, "path", path)
+        ):
+            _create_before_destroy(each)
+
+
+def _set_default(resource: TerraformResource, name: str, value: str) -> bool:
+    """Set an argument unless the team has, and return whether it was set."""
+    defaults = _defaults_of(resource)
+    if getattr(resource, f"{name}_input", None) not in {None, defaults.get(name)}:
+        return False
+    defaults[name] = value
+    setattr(resource, name, value)
+    return True
+
+
+@once_per_construct
+def _defaults_of(_resource: TerraformResource) -> dict[str, str]:
+    """The arguments that `configure_roles` has set, and that a later call can therefore change."""
+    return {}
+
+
+def _create_before_destroy(resource: TerraformResource) -> None:
+    """Let running nodes keep the old role until they are replaced. Two roles cannot share a fixed name."""
+    lifecycle = resource.lifecycle
+    is_chosen = lifecycle is not None and lifecycle.create_before_destroy is not None
+    if not is_chosen and not getattr(resource, "name_input", None):
+        resource.add_override("lifecycle.create_before_destroy", value=True)

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, Literal, Unpack
 
-from cdktf import Fn, TerraformResource, TerraformResourceLifecycle, TerraformStack, Token
+from cdktf import Fn, Precondition, TerraformResource, TerraformResourceLifecycle, TerraformStack, Token
 from cdktf_cdktf_provider_aws.lb import Lb
 from cdktf_cdktf_provider_aws.lb_listener import (
     LbListener,
@@ -29,12 +29,15 @@ from aether_infra.aws.config import DEFAULTS
 from aether_infra.aws.dns import Domain
 from aether_infra.aws.existing_network import ExistingNetwork
 from aether_infra.aws.ids import allowed_name, label
+from aether_infra.aws.limits import CERTIFICATES, LISTENERS, TARGET_GROUPS, find_missing_subnets
 from aether_infra.aws.network import Network
 from aether_infra.aws.security_group import SecurityGroup
 from aether_infra.cluster.names import resource_name
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
+from aether_infra.errors import Problem
+from aether_infra.terraform.arguments import reject, require_three
 from aether_infra.terraform.builtin import DataResource, resource_address
-from aether_infra.terraform.component import Component, MetaArguments
+from aether_infra.terraform.component import Component, MetaArguments, warn_in_team_stack
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.replacement import UNIQUE_SUFFIX
 from aether_infra.terraform.signature import validated
@@ -87,10 +90,7 @@ class LoadBalancer(Component):
         protect: bool = True,
         **meta: Unpack[MetaArguments],
     ) -> None:
-        if public and not network.public_subnet_ids:
-            raise ValueError(
-                "public=True needs public subnets: pass public_subnet_ids to the ExistingNetwork"
-            )
+        reject(_find_subnet_problems(network, public=public))
         super().__init__(scope, id_, **meta)
         self.public = public
         self._domain = host_name if isinstance(host_name, Domain) else None
@@ -119,7 +119,7 @@ class LoadBalancer(Component):
             drop_invalid_header_fields=True,
             enable_deletion_protection=protect,
             access_logs={"bucket": access_logs, "enabled": True} if access_logs else None,
-            lifecycle=TerraformResourceLifecycle(ignore_changes=["name"]),
+            lifecycle=TerraformResourceLifecycle(ignore_changes=["name"], precondition=_check_zones(network)),
             # AWS rejects an internet-facing load balancer until the VPC has an internet gateway.
             depends_on=(network.public_routes if public else []) or None,
         )
@@ -137,7 +137,13 @@ class LoadBalancer(Component):
         self.rules: list[TerraformResource] = []
         self._allowed_cidrs: dict[int, set[str]] = {}
         self._routes: set[tuple[int, str | None]] = set()
+        self._certificate_count = 0
+        warn_in_team_stack(self, self._find_exceeded_quotas)
         self._finish(host_name, network=network)
+
+    def _find_exceeded_quotas(self) -> Iterator[Problem]:
+        yield from LISTENERS.find_warnings("", len(self.listeners))
+        yield from CERTIFICATES.find_warnings("", self._certificate_count)
 
     def _add_log_bucket(self, retention_days: int, *, protect: bool) -> AccessLogBucket:
         name = f"{self.name}-access-logs"
@@ -218,6 +224,7 @@ class LoadBalancer(Component):
             self.rules.append(create_host_rule(owner, id_, listener.arn, host, target_group))
         if isinstance(host_name, Domain) and host_name is not self._domain and self.certificate_arn:
             certificate_arn = host_name.add_certificate(owner)
+            self._certificate_count += 1
             LbListenerCertificate(
                 owner, f"{id_}-certificate", listener_arn=listener.arn, certificate_arn=certificate_arn
             )
@@ -246,6 +253,7 @@ class LoadBalancer(Component):
         return listener
 
     def _claim_route(self, id_: str, port: int, host: str | None, allowed_cidrs: Sequence[str]) -> None:
+        TARGET_GROUPS.enforce("load_balancer", len(self.target_groups) + 1)
         if (port, host) in self._routes or id_ in self.target_groups:
             requests = f"port {port}" + (f" for {host}" if host else "")
             keys = "host_name=" if id_.endswith("management") else "host_name= or listener_port="
@@ -296,6 +304,21 @@ class LoadBalancer(Component):
             lifecycle=TerraformResourceLifecycle(create_before_destroy=True) if https else None,
         )
         return self.listeners[port]
+
+
+def _find_subnet_problems(network: Network | ExistingNetwork, *, public: bool) -> Iterator[str]:
+    name = "public_subnet_ids" if public else "private_subnet_ids"
+    count = len(getattr(network, name))
+    if public and not count:
+        yield "public=True needs public subnets: pass public_subnet_ids to the ExistingNetwork"
+    else:
+        yield from map(str, find_missing_subnets(name, count, "the load balancer"))
+
+
+def _check_zones(network: Network | ExistingNetwork) -> list[Precondition] | None:
+    """AWS rejects two subnets in one zone. An `ExistingNetwork` checks that itself."""
+    zones = network._listed_zones if isinstance(network, Network) else ()  # noqa: SLF001
+    return require_three("zones", zones) or None
 
 
 def create_target_group(

@@ -29,6 +29,7 @@ from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.cluster.tags import CLUSTER
 from aether_infra.config.section import Architecture
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
+from aether_infra.terraform.arguments import find_references, reject
 from aether_infra.terraform.manager_construct import ManagerArguments, ManagerConstruct
 from aether_infra.terraform.signature import validated
 from aether_infra.terraform.strings import encode_json
@@ -63,6 +64,9 @@ class Manager(ManagerConstruct):
         execute_command: bool = DEFAULTS.execute_command,
         **shared: Unpack[ManagerArguments],
     ) -> None:
+        reject(
+            find_references(cpu_millicores=cpu_millicores, memory_mib=memory_mib, architecture=architecture)
+        )
         if not (size := smallest_task(cpu_millicores, memory_mib)):
             raise ValueError(
                 f"Fargate has no task with {cpu_millicores} cpu_millicores and {memory_mib} memory_mib"
@@ -167,7 +171,9 @@ class Manager(ManagerConstruct):
                 *nodes.secrets.read_statements,
             ],
         )
-        self.execution_role.add_policy("read-api-keys", read_statements(api_keys, nodes.kms_key_arn))
+        self.execution_role.add_policy(
+            "read-api-keys", read_statements(api_keys, nodes.kms_key_arn, scope=self)
+        )
         self.task_role = ServiceRole(self, "task-role", name=name, service=service)
 
     def _container(self, logs: Logs, secrets: Mapping[str, str]) -> dict[str, Any]:

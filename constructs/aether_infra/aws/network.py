@@ -38,7 +38,7 @@ from aether_infra.cluster.names import contains_token
 from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.config.checks import number
 from aether_infra.config.keys import check_of
-from aether_infra.terraform.arguments import check_argument, one_per_zone
+from aether_infra.terraform.arguments import check_argument, find_references, one_per_zone, reject
 from aether_infra.terraform.builtin import resource_address
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.moves import original_node
@@ -93,7 +93,9 @@ class Network(Component):
         flow_logs: Logs | None = None,
         **meta: Unpack[MetaArguments],
     ) -> None:
-        zones = zones if isinstance(zones, int) else one_per_zone(zones)
+        reject(find_references(zones=zones if isinstance(zones, float) else None, nat_gateways=nat_gateways))
+        self._listed_zones = [] if isinstance(zones, int) else list(zones)
+        zones = zones if isinstance(zones, int) else one_per_zone(self._listed_zones)
         zone_count = zones if isinstance(zones, int) else len(zones)
         check_argument("cidr", cidr, check_of(AwsConfig, "vpc_cidr"))
         check_argument("zones", zone_count, number(MIN_ZONES, MAX_ZONES))

@@ -15,7 +15,7 @@ from constructs import Construct
 from aether_infra.aws.identity import Condition, Statement
 from aether_infra.cluster.api_keys import CLIENT_KEY, missing_variables
 from aether_infra.config.section import KUBERNETES_SECRET
-from aether_infra.terraform.strings import to_token
+from aether_infra.terraform.strings import resolve_tokens, to_expression, to_token
 from aether_infra.terraform.unknown_maps import UnknownMap, matches, split_map
 from aether_infra.terraform.write_only import allow_write_only_arguments, generate_api_keys
 
@@ -23,6 +23,7 @@ SECRET_ARN_PARTS: Final = 7
 """Number of colon-separated parts in a secret's ARN. A JSON key, a stage and a version can follow."""
 
 HAS_SUFFIX: Final = re.compile(r"-(?=[a-z]*[A-Z0-9])[A-Za-z0-9]{6}$")
+ARN_ATTRIBUTE: Final = re.compile(r"\$\{(?:data\.)?aws_\S+\.(?:secret_)?arn}")
 
 
 class NodeSecrets(Construct):
@@ -54,7 +55,7 @@ class NodeSecrets(Construct):
         super().__init__(scope, id_)
         allow_write_only_arguments(self)
         self.references = dict(given or {})
-        self.read_statements = read_statements(self.references, kms_key_arn)
+        self.read_statements = read_statements(self.references, kms_key_arn, scope=self)
         self._kms_key_arn = kms_key_arn
         missing = missing_variables(self.references)
         secrets = []
@@ -104,15 +105,18 @@ def secrets_in_aws(references: Mapping[str, str]) -> dict[str, str]:
     return stored | (unknown.where('startswith(v, "arn:")').as_dict() if unknown else {})
 
 
-def read_statements(references: Mapping[str, str], kms_key_arn: str | None = None) -> list[Statement]:
+def read_statements(
+    references: Mapping[str, str], kms_key_arn: str | None = None, *, scope: Construct | None = None
+) -> list[Statement]:
     """IAM statements that allow a role to read secrets.
 
     Args:
         references: ARNs of secrets and SSM parameters, by environment variable.
         kms_key_arn: customer managed key of the generated secrets, if any.
+        scope: a construct in the role's stack. With it, a resource's `arn` needs no parsing during the apply.
     """
     references, unknown_map = split_map(references)
-    secrets, parameters = _sort_by_service(set(references.values()))
+    secrets, parameters = _sort_by_service(set(references.values()), scope)
     # The secret's KMS key is unknown. `kms:ViaService` limits decryption to secrets that the role can read.
     keys = ["*"] if unknown_map else sorted({_keys_in_region(arn) for arn in references.values()})
     services = Condition("StringLike", "kms:ViaService", ["secretsmanager.*", "ssm.*"])
@@ -131,29 +135,42 @@ def read_statements(references: Mapping[str, str], kms_key_arn: str | None = Non
     return [statement for statement in statements if statement.resources]
 
 
-def _sort_by_service(arns: set[str]) -> tuple[list[str], list[str]]:
+def _sort_by_service(arns: set[str], scope: Construct | None) -> tuple[list[str], list[str]]:
     """The resources that a policy must name in Secrets Manager, and in Parameter Store."""
-    parameters = {arn for arn in arns if ":ssm:" in arn}
-    known = {arn for arn in arns if arn.startswith("arn:")}
-    # An ARN that is unknown until apply may be a secret or a parameter, and may be followed by a JSON key.
-    unknown = {arn.partition(":")[0] for arn in arns - known}
-    secrets = {":".join(arn.split(":")[:SECRET_ARN_PARTS]) for arn in known - parameters}
-    # AWS appends six random characters to a secret's name. Users often omit them, so match the ARN both ways.
-    names = {f"{arn}-??????" for arn in secrets if not HAS_SUFFIX.search(arn)}
-    return sorted(secrets | names | unknown), sorted(parameters | unknown)
+    secrets = set[str]()
+    parameters = set[str]()
+    for arn in sorted(arns):
+        start = arn.partition(":")[0]
+        if ":ssm:" in arn:
+            parameters.add(arn)
+        elif start == "arn":
+            secret = ":".join(arn.split(":")[:SECRET_ARN_PARTS])
+            # AWS appends six random characters to a secret's name. Users often omit them, so match the ARN both ways.
+            secrets |= {secret} if HAS_SUFFIX.search(secret) else {secret, f"{secret}-??????"}
+        elif scope and ARN_ATTRIBUTE.fullmatch(resolve_tokens(scope, start)):
+            secrets.add(start)
+            parameters.add(start)
+        else:  # It may be a secret or a parameter, and may have a JSON key or no suffix.
+            secret, pattern = map(to_token, _parse_arn(to_expression(arn)))
+            secrets |= {secret, pattern}
+            parameters.add(secret)
+    return sorted(secrets), sorted(parameters)
+
+
+def _parse_arn(operand: str) -> tuple[str, str]:
+    """Expressions for a secret's ARN without its JSON key, and for that ARN with a wildcard if it lacks the suffix."""
+    arn = f'regex("^(?:[^:]*:){{0,{SECRET_ARN_PARTS - 1}}}[^:]*", {operand})'
+    has_suffix = f"{matches(arn, '.*-[A-Za-z0-9]{6}')} && !{matches(arn, '.*-[a-z]{6}')}"
+    return arn, f'format(strcontains({operand}, ":ssm:") || {has_suffix} ? "%s" : "%s-??????", {arn})'
 
 
 def _list_arns(references: UnknownMap | None) -> list[str]:
     """Apply the rules of `read_statements` to a map that is unknown until apply."""
     if not references:
         return []
-    arn = f'regex("^(?:[^:]*:){{0,{SECRET_ARN_PARTS - 1}}}[^:]*", v)'
-    has_suffix = f"{matches(arn, '.*-[A-Za-z0-9]{6}')} && !{matches(arn, '.*-[a-z]{6}')}"
-    arns = references.each(f'[{arn}, strcontains(v, ":ssm:") || {has_suffix} ? "" : "${{{arn}}}-??????"]')
+    arns = references.each(f"[{', '.join(_parse_arn('v'))}]")
     # IAM rejects a statement without resources, so an empty map gets one that does not exist.
-    listed = (
-        f'coalescelist(distinct(compact(flatten({arns}))), ["arn:*:ssm:*:*:parameter/aether-infra/none"])'
-    )
+    listed = f'coalescelist(distinct(flatten({arns})), ["arn:*:ssm:*:*:parameter/aether-infra/none"])'
     return Token.as_list(Token.as_any(to_token(listed)))
 
 

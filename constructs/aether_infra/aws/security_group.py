@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 from attrs import frozen
 from cdktf import TerraformResource, TerraformResourceLifecycle
 from cdktf_cdktf_provider_aws.security_group import SecurityGroup as SecurityGroupResource
@@ -10,6 +12,8 @@ from cdktf_cdktf_provider_aws.vpc_security_group_ingress_rule import VpcSecurity
 from constructs import Construct
 
 from aether_infra.aws.ids import allowed_name, construct_id, iterate, label
+from aether_infra.aws.limits import GROUP_RULES
+from aether_infra.terraform.component import warn_in_team_stack
 from aether_infra.terraform.replacement import defer_deletion
 from aether_infra.terraform.tree import stack_of
 
@@ -53,6 +57,11 @@ class SecurityGroup(Construct):
         self.id = self.security_group.id
         self.rules: list[VpcSecurityGroupIngressRule | VpcSecurityGroupEgressRule] = []
         self._connections: dict[tuple[str, str, str], list[SecurityGroup]] = {}
+        self._rule_counts = Counter[tuple[type, str]]()
+        """The number of rules by direction and group."""
+        warn_in_team_stack(
+            self, lambda: GROUP_RULES.find_warnings("", max(self._rule_counts.values(), default=0))
+        )
 
     def allow_from(
         self, source: SecurityGroup | ExistingSecurityGroup, *, port: float | None = None
@@ -142,6 +151,9 @@ class SecurityGroup(Construct):
         count: float | None = None,
         in_group: str | None = None,
     ) -> TerraformResource:
+        key = (class_, in_group or self.id)
+        self._rule_counts[key] += 1
+        GROUP_RULES.enforce(f"security group {self.name}", self._rule_counts[key])
         listed, value = iterate(cidr)
         rule = class_(
             self,

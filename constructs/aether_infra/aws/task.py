@@ -9,14 +9,14 @@ from typing import Any, Final
 from constructs import Construct
 
 from aether_infra.aws.account import region
-from aether_infra.aws.config import MAX_TASK_DEFINITION_BYTES
 from aether_infra.aws.identity import ServiceRole, Statement
+from aether_infra.aws.limits import TASK_BYTES
 from aether_infra.aws.logs import Logs
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.terraform.strings import contains_unknown
+from aether_infra.terraform.strings import TOKEN, contains_unknown
 from aether_infra.terraform.unknown_maps import expand_key_names, list_entries
 
-MAX_PLAIN_CONTAINER_BYTES: Final = MAX_TASK_DEFINITION_BYTES - 6 * 1024
+MAX_PLAIN_CONTAINER_BYTES: Final = TASK_BYTES.maximum - 6 * 1024
 """Above this size, the supervisor is compressed. The rest is for other fields, and for ids and ARNs."""
 OPEN_SHELL: Final = Statement(
     "OpenShell",
@@ -76,3 +76,9 @@ def needs_compression(
     ):
         return True
     return len(json.dumps(containers, separators=(",", ":"), default=str)) > MAX_PLAIN_CONTAINER_BYTES
+
+
+def check_task_size(scope: Construct, containers: Sequence[Mapping[str, Any]]) -> None:
+    """Reject containers that do not fit into a task definition, even if every unknown value is empty."""
+    text = json.dumps(containers, separators=(",", ":"), ensure_ascii=False, default=str)
+    TASK_BYTES.enforce(scope.node.path, len(TOKEN.sub("", text).encode()))

@@ -6,7 +6,7 @@ import json
 import re
 from collections.abc import Callable, Iterable, Mapping
 from functools import cached_property
-from typing import Any
+from typing import Any, Final
 
 from attrs import define, evolve, field
 
@@ -27,6 +27,11 @@ from aether_infra.review.plan import (
 from aether_infra.review.provider_facts import ArgumentChange, as_blocks, facts_of, find_removed
 from aether_infra.review.references import Reference, resolve
 from aether_infra.review.stack import Stack, list_arguments
+
+INDIRECT_ARGUMENT: Final = re.compile(
+    r'"\$\{local\.([\w-]+)\.exists \? local\.\1\.value : local\.\1\.value}"'
+)
+"""An argument that `read_despite_updates` has moved into a local value, in JSON."""
 
 
 @define
@@ -67,7 +72,8 @@ class Prediction:
     def _moved(self) -> dict[str, str]:
         """The new addresses of the resources that this change moves."""
         existing = {*self.old.resources, *self.old.blocks}
-        return {old: new for old, new in self.new.moved.items() if {old, old.partition("[")[0]} & existing}
+        moved = self.new.moved
+        return {old: _follow_moves(moved, old) for old in moved if {old, old.partition("[")[0]} & existing}
 
     @cached_property
     def _old_resources(self) -> dict[str, dict[str, Any]]:
@@ -214,6 +220,14 @@ class Prediction:
         return any(map(self._is_changed, self.new.blocks.get(reference.address, {}).get("depends_on", ())))
 
 
+def _follow_moves(moved: Mapping[str, str], address: str) -> str:
+    """The end of a chain of moves. Each is used once, so that a cycle ends too."""
+    unused = dict(moved)
+    while address in unused:
+        address = unused.pop(address)
+    return address
+
+
 def _type_of(address: str) -> str:
     return address.partition(".")[0]
 
@@ -250,7 +264,9 @@ def _look_up_input(
     if _refers_to_remote_state(reference):
         value = find_attribute(remote_outputs, reference.names[1:])
         return reference.text if value is None else value
-    arguments = json.dumps(resolve_in(list_arguments(stack.blocks.get(reference.address, {}))))
+    block = json.dumps(list_arguments(stack.blocks.get(reference.address, {})))
+    block = INDIRECT_ARGUMENT.sub(lambda found: json.dumps(stack.locals[found[1]]["value"]), block)
+    arguments = json.dumps(resolve_in(json.loads(block)))
     # The name of a data source does not affect its result.
     source = reference.text.replace(reference.address, reference.address.rpartition(".")[0], 1)
     return UNKNOWN if UNKNOWN in arguments else f"{source} of {arguments}"

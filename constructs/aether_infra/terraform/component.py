@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import ClassVar, TypedDict, TypeVar, cast
 
@@ -63,6 +63,8 @@ class Component(Construct):
 
     _ANY_PROVIDER: ClassVar[bool] = False
     """Whether constructs in another account or region can use this one."""
+    _FREE_SETTINGS: ClassVar[tuple[str, ...]] = ()
+    """Otherwise, the provider settings in which they may differ from it, such as `project`."""
 
     @validated()
     def __init__(
@@ -89,6 +91,7 @@ class Component(Construct):
             self._at_synthesis(self._apply_meta_arguments)
         if not is_own_stack(self._stack) and self._is_outermost:
             self._at_synthesis(self._shield_data_sources)
+            warn_in_team_stack(self, self._find_distant_parts)
 
     @property
     def _is_outermost(self) -> bool:
@@ -187,7 +190,6 @@ class Component(Construct):
         yield from self._find_wrong_provider()
         if not self._is_outermost:
             return  # the enclosing construct has checked these resources
-        self._warn_of_distant_parts()
         aliases: dict[str, list[str | None]] = {}
         for provider in self._stack.all_providers():
             # A construct's own provider, such as that of Oracle's home region, says nothing about the app's intent.
@@ -202,15 +204,16 @@ class Component(Construct):
                     "pass provider=, or add a provider without an alias"
                 )
 
-    def _warn_of_distant_parts(self) -> None:
-        """This is no error, because two configurations can differ and still reach the same account and region."""
+    def _find_distant_parts(self) -> Iterator[str]:
+        """Yield warnings, not errors: two configurations can differ and still reach the same account and region."""
         own = _find_effective_provider(self) if self._parts else None
         for part in dict.fromkeys(self._parts):
             if isinstance(part, Component) and part._serves_any_provider(self):  # noqa: SLF001
                 continue
             other = _find_effective_provider(part)
-            if own and other and (settings := compare_providers(own, other)):
-                Annotations.of(self).add_warning(
+            free = getattr(part, "_FREE_SETTINGS", ())
+            if own and other and (settings := compare_providers(own, other, ignore=free)):
+                yield (
                     f"{part.node.path} must be in the same account and region as {self.node.path}, but the providers "
                     f"{other.node.path} and {own.node.path} differ in {join_words(settings, 'and')} "
                     "(give both the same provider=)"
@@ -320,6 +323,18 @@ def resource_addresses(*scopes: IConstruct) -> list[str]:
     """The sorted Terraform addresses of all resources in the given constructs."""
     blocks = (each for scope in scopes for each in _find_blocks(scope) if isinstance(each, TerraformResource))
     return sorted(set(map(resource_address, blocks)))
+
+
+def warn_in_team_stack(scope: Construct, find_warnings: Callable[[], Iterable[object]]) -> None:
+    """Report the warnings that a function finds at synthesis. Those about a file come from `validate` instead."""
+
+    def annotate() -> list[str]:
+        for warning in find_warnings():
+            Annotations.of(scope).add_warning(str(warning))
+        return []
+
+    if not is_own_stack(stack_of(scope)):
+        add_validation(scope, annotate)
 
 
 def is_own_stack(stack: TerraformStack) -> bool:

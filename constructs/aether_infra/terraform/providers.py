@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from typing import Any, Final
 
 from cdktf import TerraformProvider
@@ -20,12 +21,18 @@ LOCATION_SETTINGS: Final = {
 """The settings of each provider that select an account or a region."""
 
 
-def compare_providers(first: TerraformProvider, second: TerraformProvider) -> list[str]:
+def compare_providers(
+    first: TerraformProvider, second: TerraformProvider, *, ignore: Collection[str]
+) -> list[str]:
     """The names of the settings that may select different accounts or regions."""
     if first is second:
         return []
     location = _read_location(second)
-    return [name for name, value in _read_location(first).items() if value != location.get(name)]
+    return [
+        name
+        for name, value in _read_location(first).items()
+        if name not in ignore and value != location.get(name)
+    ]
 
 
 def _read_location(provider: TerraformProvider) -> dict[str, Any]:
