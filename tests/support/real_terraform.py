@@ -29,12 +29,12 @@ def terraform_environment() -> dict[str, str]:
     return environment | {"CHECKPOINT_DISABLE": "1", "TF_LOG_SDK": "off"}
 
 
-def terraform(directory: Path, *arguments: str) -> str:
-    """Run Terraform, and assert that it succeeds."""
+def terraform(directory: Path, *arguments: str, **variables: str) -> str:
+    """Run Terraform with additional environment variables, and assert that it succeeds."""
     done = subprocess.run(
         ["terraform", *arguments, "-no-color"],
         cwd=directory,
-        env=terraform_environment(),
+        env=terraform_environment() | variables,
         capture_output=True,
         text=True,
         check=False,
@@ -79,8 +79,7 @@ def write_for_emulator(stack: Path, directory: Path, *, url: str, mirror: str) -
     else:
         drop_newer_arguments(document)
     document["terraform"] = {"required_providers": {"aws": requirement}}
-    (provider,) = document["provider"]["aws"]
-    provider |= {
+    settings = {
         "access_key": "test",
         "secret_key": "test",
         "skip_credentials_validation": True,
@@ -88,6 +87,7 @@ def write_for_emulator(stack: Path, directory: Path, *, url: str, mirror: str) -
         # Version 6 reads the tags of a bucket from <account>.<endpoint>, which does not resolve.
         "http_proxy": url,
     }
+    document["provider"]["aws"] = [each | settings for each in document["provider"]["aws"]]
     (directory / "main.tf.json").write_text(json.dumps(document, indent=2), "utf-8")
     if (stack / "assets").exists():
         shutil.copytree(stack / "assets", directory / "assets", dirs_exist_ok=True)

@@ -11,6 +11,7 @@ import tomli_w
 from cdktf import App
 from team_stacks import CLASSES, IMAGE, TeamStack
 
+from aether_infra import AetherCluster
 from aether_infra.clouds import load_config_text
 from aether_infra.kubernetes import AetherWorkload
 
@@ -52,9 +53,18 @@ def test_a_construct_warns_as_validate_does(arguments: dict[str, Any], name: str
 def test_the_defaults_and_references_cause_no_warning() -> None:
     stack = TeamStack(App(), "shop", "kubernetes", "AetherWorkload")
     image = f"{OFFICIAL}:{stack.add_variable('tag').string_value}"
-    workload = stack.add_cluster("orders", image=image)
+    workload = stack.add_cluster("orders", image=image, max_nodes=None, cluster=AetherCluster(name="orders"))
     workload.expose("management", stack.add_variable("cidrs", "list(string)").list_value)
     assert list_warnings(workload) == list_warnings(stack.add_cluster("billing")) == []
+
+
+def test_an_unknown_tag_says_which_release_is_assumed() -> None:
+    stack = TeamStack(App(), "shop", "kubernetes", "AetherWorkload")
+    [warning] = list_warnings(
+        stack.add_cluster("orders", image=stack.add_variable("image").string_value, max_nodes=None)
+    )
+    assert warning.startswith("image: has a tag that is unknown at synthesis")
+    assert "cluster=AetherCluster" in warning
 
 
 def test_a_tag_after_a_reference_is_checked() -> None:

@@ -100,7 +100,7 @@ class Component(Construct):
     def _shield_data_sources(self) -> None:
         """Keep the team's tags from changing what the data sources find, and when."""
         if sources := [each for each in _find_blocks(self) if isinstance(each, TerraformDataSource)]:
-            others = set(resource_addresses(self._stack)) - set(resource_addresses(self))
+            others = _final_addresses(self._stack) - set(resource_addresses(self))
             for source in sources:
                 ignore_added_tags(source)
                 read_despite_updates(source, others)
@@ -323,6 +323,12 @@ def resource_addresses(*scopes: IConstruct) -> list[str]:
     """The sorted Terraform addresses of all resources in the given constructs."""
     blocks = (each for scope in scopes for each in _find_blocks(scope) if isinstance(each, TerraformResource))
     return sorted(set(map(resource_address, blocks)))
+
+
+@once_per_construct
+def _final_addresses(stack: TerraformStack) -> set[str]:
+    """The addresses of a stack's resources. Call it only at synthesis."""
+    return set(resource_addresses(stack))
 
 
 def warn_in_team_stack(scope: Construct, find_warnings: Callable[[], Iterable[object]]) -> None:

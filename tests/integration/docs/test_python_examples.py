@@ -1,18 +1,20 @@
-"""The Python examples in the documentation synthesize."""
+"""The Python examples in the documentation synthesize, and pass mypy."""
 
 from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
-from textwrap import indent
 
 import pytest
-from doc_pages import ROOT, blocks
+from doc_pages import PAGES, ROOT, blocks
+from real_terraform import find_mirror, terraform
 
 pytestmark = pytest.mark.slow
+SYNTH = "app.synth()\n"
 
 
 @pytest.mark.parametrize(
@@ -47,16 +49,54 @@ def test_eks_example(tmp_path: Path) -> None:
     assert "kubernetes_stateful_set_v1" in types[1]
 
 
-def test_override_example(tmp_path: Path) -> None:
-    changes = indent(blocks(ROOT / "docs/how-to/own-stack.md", "python")[1], " " * 8)
-    source = (
-        (ROOT / "apps/team_stack.py")
-        .read_text("utf-8")
-        .replace("        DbSubnetGroup(", f"{changes}        DbSubnetGroup(")
-    )
-    assert changes in source
+def list_programs(page: Path) -> list[str]:
+    """The complete programs of a page. Each fragment continues the program before it."""
+    programs: list[str] = []
+    for block in blocks(page, "python"):
+        if block in (app := (ROOT / "apps/team_stack.py").read_text("utf-8")):
+            programs.append(app)
+        elif SYNTH in block or not programs:
+            programs.append(block)
+        else:
+            programs[-1] = programs[-1].removesuffix(SYNTH) + block + SYNTH
+    return programs
+
+
+def test_first_example_with_its_additions(tmp_path: Path) -> None:
+    source = list_programs(ROOT / "docs/how-to/own-stack.md")[0]
     environment = os.environ | {"CDKTF_OUTDIR": str(tmp_path)}
     subprocess.run([sys.executable, "-c", source], env=environment, timeout=300, check=True)
-    resources = json.loads((tmp_path / "stacks/orders/cdk.tf.json").read_text(encoding="utf-8"))["resource"]
-    assert [lb["idle_timeout"] for lb in resources["aws_lb"].values()] == [120]
+    stack = json.loads((tmp_path / "stacks/shop/cdk.tf.json").read_text(encoding="utf-8"))
+    resources = stack["resource"]
+    assert sorted(lb["idle_timeout"] for lb in resources["aws_lb"].values()) == [60, 60, 120]
     assert sum("enable_ecs_managed_tags" in service for service in resources["aws_ecs_service"].values()) == 1
+    assert sum(each["from"].startswith("aws_ecs_service.reports_") for each in stack["moved"]) == 3
+
+
+@pytest.mark.terraform
+@pytest.mark.timeout(1800)
+def test_every_example_passes_mypy(tmp_path: Path) -> None:
+    generate_aws_bindings(tmp_path)
+    for page in PAGES:
+        for number, program in enumerate(list_programs(page), start=1):
+            name = re.sub(r"\W", "_", str(page.relative_to(ROOT)))
+            (tmp_path / f"{name}_{number}.py").write_text(program, "utf-8")
+    programs = sorted(tmp_path.glob("*.py"))
+    assert len(programs) >= 8
+    # In the checkout, mypy has the strict settings and the cache of `make lint`.
+    environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+    command = [sys.executable, "-m", "mypy", *programs]
+    done = subprocess.run(
+        command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False, timeout=1500
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def generate_aws_bindings(directory: Path) -> None:
+    """Generate the package that the example of `bindings.md` imports."""
+    (directory / "main.tf").write_text('provider "aws" {}', "utf-8")
+    terraform(directory, "init", f"-plugin-dir={find_mirror('hashicorp/aws')}")
+    schema = directory / "aws-5.100.0.json"
+    schema.write_text(terraform(directory, "providers", "schema", "-json"), "utf-8")
+    arguments = [schema, "--out", directory / "my_bindings/aws", "--only", "aws_lb"]
+    subprocess.run([sys.executable, "-m", "aether_infra.bindgen", *arguments], timeout=300, check=True)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Callable, Iterator
+from functools import reduce
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +18,9 @@ from cdktf import (
     TerraformResourceLifecycle,
     TerraformStack,
 )
+from constructs import Construct
 
+from aether_infra import move_construct
 from aether_infra.terraform.pinning import pin_address_type
 from aether_infra.terraform.protection import add_protection
 
@@ -133,3 +137,24 @@ def test_a_state_of_version_0_1_0_stays_protected(deploy: Plan) -> None:
     assert "Plan: 0 to add, 0 to change, 0 to destroy" in deploy(nodes("node"), "plan")
     assert rejects(deploy, nodes("node", zone="b"))
     assert rejects(deploy, both(old, nodes("other"))) is False
+
+
+def test_protection_follows_every_kind_of_move(deploy: Plan) -> None:
+    def cluster(*paths: str, moved_from: str = "", zone: str = "a") -> Callable[[Any], None]:
+        def add(stack: TerraformStack) -> None:
+            for old, new in pairwise(paths):
+                move_construct(stack, old, to=new)
+            *parents, id_ = paths[-1].split("/")
+            node = DataResource(reduce(Construct, parents, stack), id_, triggers_replace={"zone": zone})
+            add_protection(node, parts=["node-1"])
+            if moved_from:
+                node.move_from_id(moved_from)
+
+        return add
+
+    unchanged = "0 added, 0 changed, 0 destroyed"
+    deploy(cluster("first"))
+    assert rejects(deploy, cluster("misspelled", "second"))
+    assert unchanged in deploy(cluster("second", moved_from="terraform_data.first"))
+    assert unchanged in deploy(cluster("second", "services/third", "platform/fourth"))
+    assert rejects(deploy, cluster("second", "services/third", "platform/fourth", zone="b"))
