@@ -20,6 +20,7 @@ from constructs import Construct
 
 from aether_infra.compat.separate_protections import keep_orphans, release_separate, separate_protection
 from aether_infra.terraform.builtin import resource_address
+from aether_infra.terraform.destroy_guard import guard_protected_stack, guard_unprotected_stack
 from aether_infra.terraform.moves import former_addresses
 from aether_infra.terraform.tree import add_validation, once_per_construct, stack_of
 
@@ -137,7 +138,8 @@ class Protection(TerraformElement):
     def to_terraform(self) -> Any:
         """The blocks in Terraform JSON."""
         if not self.enabled:
-            return {}
+            guard = guard_unprotected_stack(stack_of(self), (entry.address for entry in self._entries))
+            return {"resource": {TYPE: guard}} if guard else {}
         ids = {}
         moved = list[tuple[str, str]]()
         for entry in self._entries:
@@ -154,7 +156,7 @@ class Protection(TerraformElement):
         if self.prerequisites:
             protected["depends_on"] = self.prerequisites
         return {
-            "resource": {TYPE: {ID: protected}},
+            "resource": {TYPE: {ID: protected, **guard_protected_stack(f"{TYPE}.{ID}")}},
             "moved": [{"from": f"{TYPE}.{old}", "to": f"{TYPE}.{new}"} for old, new in moved],
         }
 
