@@ -270,6 +270,19 @@ def test_an_application_restarts_only_if_every_instance_of_a_slice_is_lost(simul
     simulate(1, check)
 
 
+def test_a_rollback_between_two_builds_of_one_version_says_which_runs(simulate, capsys):
+    def check(simulation: Simulation) -> None:
+        scenario, changed = Scenario(simulation, slices=1), build(SHOP, "1.1.0", 1, content="changed")
+        assert scenario.run(deploy(f"{SHOP}:1.1.0", changed)) == "done"
+        for jars in (scenario.current, changed):
+            capsys.readouterr()
+            assert scenario.run(lambda each: each.roll_back(SHOP)) == "done"
+            assert scenario.serves(jars)
+            assert f"SHA-1 {checksum(*jars.values())}" in capsys.readouterr().err
+
+    simulate(1, check)
+
+
 def test_command_gives_up_soon_if_it_knows_no_other_node(simulate):
     def check(simulation: Simulation) -> None:
         scenario, cluster = Scenario(simulation, slices=1), simulation.cluster

@@ -104,6 +104,7 @@ class Transaction:
             raise CommandError(f"{name} has no previous version")
         restored = package.restore(self._api, previous)
         self._replace(name, restored, migrates=False)
+        _report_builds(restored.version, self.record.current[name])
         return self._describe(restored.version)
 
     def delete(self, name: str) -> None:
@@ -231,6 +232,13 @@ class Transaction:
                 f"warning: Aether has published {len(routes)} of the {len(declared)} routes that the JARs declare"
             )
         return routes
+
+
+def _report_builds(restored: Version, replaced: Version) -> None:
+    """Say which JAR runs where the coordinates do not."""
+    for artifact, entry in restored.slices.items():
+        if artifact in replaced.slices and entry.sha1 != replaced.slices[artifact].sha1:
+            report(f"{artifact} is back at the build that ran before. Its JAR has the SHA-1 {entry.sha1}")
 
 
 def _all_serve(api: ManagementApi, record: Record) -> bool:
