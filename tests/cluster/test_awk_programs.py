@@ -116,6 +116,8 @@ EXAMPLES = [
         "overdue a|overdue b|overdue c|wait a for x|reset b|ignore c|start d all",
         "a waits for x;b waits for Aether to reset it: see the log of the leader",
     ),
+    Example("count-most-frequent", " a b a c", "2"),
+    Example("sum-cpu-ticks", "1 (a) b) S 0 1 1 0 -1 0 9 9 9 9 3000000000 200 30 4 20", "3000000234"),
     Example("planned-since", "a 5|b 6|-|wait a for x|start a all|start c all", "a 5|c 9", {"time": 9}),
     Example(
         "recent-actions",

@@ -156,6 +156,7 @@ def test_a_node_starts_once_the_others_have_dropped_it(shell, change, waited):
         is_live() {{ [ "$1" != "$down" ]; }}; pause() {{ clock=$((clock + $1)); }}
         read_status() {{ is_live "$1" || return; members=$1; [ "$clock" -ge "$dropped_at" ] || members=a; }}
         get() {{ [ "$clock" -lt "$drained_at" ] && echo '{{"state": "ON_DUTY"}}'; }}
+        report_unready() {{ :; }}
         {change}; wait_for_turn; echo "$clock"
         """
     assert int(shell(commands, clock=0, drained_at=0, REJOIN_SECONDS=25)) == waited

@@ -12,9 +12,11 @@ import pytest
 from aether_server import listen
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from quorum_cases import distinct_cases
 
 from aether_infra.applications.desired import Record
 from aether_infra.cluster.cluster import RESERVED_VARIABLES, AetherCluster
+from aether_infra.cluster.quorum import DOWN, UP
 from aether_infra.cluster.scripts import read_script, strip_comments, strip_python_comments
 from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, join_scripts
 from aether_infra.cluster.supervisor.minify import minify_shell
@@ -141,11 +143,12 @@ HEALTHY = {
     "api": "supported", "is_alive": "yes", "is_core": "yes", "size": 3, "leader": "b", "connections": 2, "led_peers": 2,
     "live_peers": 2, "misses_connection": "no", "has_joined": "yes", "is_unmanaged": "no", "state_seconds": 1000,
     "uptime": 1000, "START_SECONDS": 180, "restarts": 0, "lost_routes": "no", "is_draining": "no", "runs_all": "yes",
-    "is_complete": "yes", "is_stuck": "no", "has_jars": "yes", "has_state": "yes", "routes": "GET /", "is_ready": "no",
+    "is_complete": "yes", "is_stuck": "no", "has_jars": "yes", "has_state": "yes", "is_ready": "no",
     "stuck_seconds": 0, "idle_seconds": 0, "INTERVAL_SECONDS": 10, "is_cut_off": "no",
-    "can_write": "yes", "strangers": 0,
+    "can_write": "yes", "strangers": 0, "leaderless_seconds": 1000,
 }  # fmt: skip
 NO_LEADER = {"leader": "none", "led_peers": 0, "connections": 0}
+MINORITY = {"led_peers": 0, "connections": 0, "live_peers": 0}
 JOINING = {"has_joined": "no", "state_seconds": 40}
 WORKER = {"is_core": "no", "connections": 3}
 DECISIONS = {
@@ -164,16 +167,13 @@ DECISIONS = {
     "cut off by its update": (JOINING | NO_LEADER | {"live_peers": 0, "is_cut_off": "yes"}, "alone wait"),
     "dead": ({"is_alive": "no"}, "dead restart"),
     "still starting": ({"is_alive": "no", "api": "unknown", "uptime": 100, "has_joined": "no"}, "dead wait"),
-    "partitioned": ({"connections": 0}, "isolated restart"),
+    "partitioned": ({"connections": 0}, "isolated repair"),
     "briefly partitioned": ({"connections": 0, "state_seconds": 5}, "isolated wait"),
-    "lost an earlier node": ({"connections": 1, "misses_connection": "yes"}, "isolated restart"),
-    "election": (NO_LEADER | {"state_seconds": 20, "lost_routes": "yes"}, "leaderless wait serves"),
+    "lost an earlier node": ({"connections": 1, "misses_connection": "yes"}, "isolated repair"),
+    "election": (NO_LEADER | {"leaderless_seconds": 20, "lost_routes": "yes"}, "leaderless wait serves"),
     "failed election": (NO_LEADER, "leaderless restart serves"),
-    "no quorum": (NO_LEADER | {"live_peers": 0}, "alone proceed serves"),
-    "no quorum, no routes": (
-        NO_LEADER | {"live_peers": 0, "lost_routes": "yes", "routes": ""},
-        "alone proceed",
-    ),
+    "no quorum": (NO_LEADER | MINORITY, "alone proceed"),
+    "leader that only workers follow": (MINORITY | {"leader": "a"}, "alone proceed"),
     "core node needs no routes": ({"lost_routes": "yes"}, "connected wait serves"),
     "core node lacks route and instance": ({"lost_routes": "yes", "runs_all": "no"}, "connected wait"),
     "the same during a deployment": (
@@ -186,7 +186,7 @@ DECISIONS = {
     "worker after a deployment": (WORKER | {"lost_routes": "yes"}, "connected restart"),
     "worker without the state": (WORKER | JOINING | {"has_state": "no"}, "connected restart"),
     "worker during an election": (WORKER | NO_LEADER | {"live_peers": 2}, "alone proceed serves"),
-    "worker while the quorum is lost": (WORKER | NO_LEADER | {"live_peers": 1}, "alone proceed serves"),
+    "worker while the quorum is lost": (WORKER | NO_LEADER | MINORITY | {"live_peers": 1}, "alone proceed"),
     "core nodes return without a leader": (WORKER | NO_LEADER | {"strangers": 1}, "isolated repair"),
     "the worker leaves the load balancer first": (
         WORKER | NO_LEADER | {"strangers": 1, "state_seconds": 10},
@@ -217,11 +217,25 @@ def test_decision(shell, observed, expected):
     assert shell(commands, **HEALTHY | observed).split() == expected.split()
 
 
+@pytest.mark.parametrize("size", [3, 5, 7])
+def test_a_voter_restarts_only_where_the_rule_allows_it(shell, size):
+    """A voter is part of a quorum, so the cases without one cannot occur."""
+    cases = [case for case in distinct_cases(size) if 2 * [*case.states.values()].count(DOWN) < size]
+    commands = 'has_flag() { [ "$1" = "$up" ]; }; restart() { echo True; exit; }\n'
+    for case in cases:
+        *others, own = case.states.values()
+        commands += f"others='{' '.join(others)}' is_ready={'no' if own == DOWN else 'yes'}\n"
+        commands += "(act 'restart now'; echo False); (act 'repair now'; echo False)\n"
+    printed = shell(commands, **HEALTHY | {"size": size, "connections": size - 1, "up": UP})
+    assert printed.split() == [str(case.may_stop) for case in cases for _ in range(2)]
+
+
 def test_a_node_is_managed_again_once_its_api_is_recognized(shell):
     commands = """
         observe_node() { api=$next_api; }
         act() { is_unmanaged=yes; }
         maintain_cluster() { :; }; observe_routes() { :; }; resize() { :; }; set_flag() { :; }
+        report_readiness() { :; }
         await_next_round() { pause; }
         pause() {
             next_api=supported

@@ -21,6 +21,7 @@ SHARED_SCRIPTS: Final = (
     "json.sh",
     "query-nodes.sh",
     "prepare-node.sh",
+    "explain-failure.sh",
     "gate-rollout.sh",
     "store-applications.sh",
     "overrides.sh",
@@ -30,6 +31,7 @@ SHARED_SCRIPTS: Final = (
     "converge-applications.sh",
     "share-record.sh",
     "keep-applications.sh",
+    "measure-cpu.sh",
     "probe-writes.sh",
     "publish-metrics.sh",
 )
@@ -42,6 +44,7 @@ FIXED_ID_SCRIPTS: Final = (
     "repair-writes.sh",
     "repair-node.sh",
     "decide-node.sh",
+    "admit-worker.sh",
     "watch-node.sh",
     "wait-for-turn.sh",
     "start-node.sh",

@@ -38,8 +38,8 @@ keep_applications() { # the leader's id, the ids of the connected nodes
         forget_actions
         return
     fi
-    if [ "$saved" = "$record" ]; then maintain_jars "$record"; fi
     reports=$(for id in $2; do override "node.$id"; done)
+    if [ "$saved" = "$record" ] && is_settled "$record" "$reports"; then maintain_jars "$record"; fi
     repeat_record "$record" "$reports"
     if [ "$1" = "$NODE_ID" ]; then lead_applications "$2" "$reports"; fi
 }

@@ -3,7 +3,7 @@
 # /tmp/writes-failing  says since when this core node cannot write
 # /tmp/write-repairs   has a line for each time that the node was restarted for that reason
 #
-# Reads: API_CONFIG API_CONFIG_OVERRIDES CORE_MAX NODE_ID PROBE_INTERVAL REQUEST_TIMEOUT is_core
+# Reads: API_CONFIG API_CONFIG_OVERRIDES CORE_MAX NODE_ID PROBE_INTERVAL REQUEST_TIMEOUT cpu_percent is_core
 # Sets: nothing
 
 # A new cluster has no keys, and a write would compete with its first election. The request also tests the admin key.
@@ -23,7 +23,8 @@ probe_writes() {
     fi
     [ -e /tmp/writes-failing ] || [ "$(seconds_since "$probed_at")" -ge "$PROBE_INTERVAL" ] || return
     probed_at=$(now)
-    if write_probe "$probed_at"; then
+    # The CLI reaches only the management API, so it reads the CPU use from this key.
+    if write_probe "$probed_at${cpu_percent:+ $cpu_percent}"; then
         if [ -e /tmp/writes-failing ]; then log "the cluster accepts writes again"; fi
         rm -f /tmp/writes-failing /tmp/write-repairs
     elif [ ! -e /tmp/writes-failing ]; then

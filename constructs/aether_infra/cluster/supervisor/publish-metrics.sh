@@ -2,7 +2,7 @@
 #
 # The JDK's web server derives the content type from the file's extension, and Prometheus 3 rejects an unknown one.
 #
-# Reads: API_PROMETHEUS_METRICS API_SLICES API_STATUS CORE_MAX METRICS_FILE_INTERVAL is_core
+# Reads: API_PROMETHEUS_METRICS API_SLICES API_STATUS CORE_MAX METRICS_FILE_INTERVAL cpu_percent is_core
 # Sets: nothing
 
 gauge() { # name, value
@@ -21,6 +21,7 @@ print_metrics() {
     gauge core_nodes "$CORE_MAX"
     gauge core_nodes_seen "$(count_live_voters)"
     gauge quorum $((CORE_MAX / 2 + 1))
+    if [ -n "$cpu_percent" ]; then gauge cpu_utilization "${cpu_percent}e-2"; fi
     if [ "$is_core" = yes ] && [ -n "$API_SLICES" ]; then
         flag_gauge storage_writable is_writable
         flag_gauge writes_failing [ -e /tmp/writes-failing ]
@@ -33,6 +34,7 @@ print_metrics() {
 # It observes by itself, so that the metrics stay current while the supervisor waits or the node restarts.
 publish_metrics() {
     while :; do
+        measure_cpu
         probe_writes
         print_metrics >/tmp/metrics && mv /tmp/metrics /tmp/health/metrics.txt
         pause "$METRICS_FILE_INTERVAL"

@@ -2,8 +2,8 @@
 #
 # Reads: ADMIN_REQUEST_TIMEOUT AETHER_API_KEY AETHER_API_KEYS CLUSTER_PEERS CORE_MAX HEALTH_PORT LIVENESS_PATH
 #   MANAGEMENT_PORT NODE_ID REQUEST_TIMEOUT WGET_KEY_FILE WRITE_TIMEOUT core earlier is_core later later_count line
-#   others
-# Sets: WGET_KEY_FILE core earlier is_core later later_count line others own_host position
+#   others voter_hosts
+# Sets: WGET_KEY_FILE core earlier is_core later later_count line others own_host position voter_hosts
 
 log() {
     echo "aether-infra: $*" >&2

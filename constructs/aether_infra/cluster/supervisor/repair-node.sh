@@ -3,11 +3,20 @@
 # Aether can lose an instance, or a change of its state. It notices after 270 s at the earliest, and in some states never.
 # Its API cannot reset a single instance, so the node restarts while the others serve.
 #
-# Reads: can_repair can_write core earlier has_joined inactive is_core is_needed locks runs_all state
+# Reads: can_repair can_write core earlier has_joined inactive is_core is_needed locks runs_all size state
 # Sets: can_repair idle_seconds stuck_seconds
 
 is_member() { # host; the supervisors of earlier releases only report whether they serve
     has_flag "$1" member || is_serving "$1"
+}
+others_vote() {
+    [ "$(count is_member)" -ge $((size - 1)) ]
+}
+# A core node that votes stops only while all others do: see `cluster/quorum.py`. It withdraws before it checks again, so
+# that two nodes cannot count on each other.
+withdraw_vote() {
+    if [ "$is_core" = no ] || ! is_voting_member; then return; fi
+    others_vote && leave_load_balancer && others_vote
 }
 lacks_instance() {
     [ -n "$inactive" ] && [ "$is_core" = yes ] && [ "$can_repair" = yes ] && [ "$is_needed" = no ] &&

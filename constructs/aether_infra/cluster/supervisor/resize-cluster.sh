@@ -20,7 +20,7 @@ lacks_this_node() { # host name
 # A leader whose list lacks this node would permanently demote it to a worker.
 wait_until_listed() {
     if [ "$(count lacks_this_node)" = 0 ]; then return; fi
-    log "waiting until the other core nodes have restarted with this one in their list"
+    report_unready "waiting until the other core nodes have restarted with this one in their list"
     rounds=0
     while [ "$rounds" -lt 60 ]; do
         pause 5

@@ -3,8 +3,8 @@
 # Each node reports `GENERATION STORAGE SECONDS` in the key `node.ID`: what it has saved, whether it can save, and how long
 # the CLI should wait for it.
 #
-# Reads: APPLICATIONS CORE_MAX INTERVAL_SECONDS NODE_ID RECORD REQUEST_TIMEOUT RETRY_INTERVAL core have java own_host
-#   record saved
+# Reads: API_CONFIG_OVERRIDES APPLICATIONS CORE_MAX INTERVAL_SECONDS NODE_ID RECORD REQUEST_TIMEOUT RETRY_INTERVAL core
+#   have java locks others own_host record saved
 # Sets: have record saved
 
 save_failed_at=0 save_problem=ok is_pruned=yes uploaded_by='' fetched_at=0 fetch_interval=$RETRY_INTERVAL agreed_at=0
@@ -12,6 +12,23 @@ save_failed_at=0 save_problem=ok is_pruned=yes uploaded_by='' fetched_at=0 fetch
 # The cluster's repository expects copies on all listed nodes. Its requests time out while two of them are missing.
 has_repository() {
     [ "$(count is_live)" -ge $((core - 2)) ]
+}
+# A node that receives a write while it starts never syncs (`RabiaEngine.advancePhase`), so its own keys can be
+# incomplete or old. Sets `newest` to the newest of a record and those of the peers. Fails unless a majority responds.
+find_newest_record() { # record
+    newest=$1 missing_views=$((CORE_MAX / 2))
+    for host in $others; do
+        response=$(get "$host" "$API_CONFIG_OVERRIDES") || continue
+        missing_views=$((missing_views - 1)) response=$(printf %s "$response" | json_get aether-infra.desired)
+        if ! is_newer "$newest" "$response"; then newest=$response; fi
+    done
+    [ "$missing_views" -le 0 ]
+}
+is_newest() { # record
+    find_newest_record "$1" && ! is_newer "$newest" "$1"
+}
+is_unchanged() { # record; whether no deployment has started since it was read
+    read_overrides && [ -z "$locks" ] && ! is_newer "$(override desired)" "$1"
 }
 # Sets `record` to the cluster's record, after restoring it if this node has a newer one.
 restore_record() { # the saved record
@@ -21,8 +38,9 @@ restore_record() { # the saved record
         have=$(observe_blueprints) || return
         adopt "$have" "$(echo "$have" | cut -d ' ' -f 2 | tr '\n' ' ')" && mark_applied "$record"
     elif is_newer "$1" "$record"; then
-        log "restoring generation $(generation_of "$1") of the applications"
-        set_override desired "$1" && record=$1
+        find_newest_record "$1" || return
+        log "restoring generation $(generation_of "$newest") of the applications"
+        set_override desired "$newest" && record=$newest
     fi
 }
 # Sets `save_problem`, and `saved` if it succeeds.
@@ -61,7 +79,10 @@ exchange_record() {
 }
 
 maintain_jars() { # the saved record
-    if [ "$uploaded_by" != "$java" ] && has_repository && upload_jars "$1"; then uploaded_by=$java; fi
+    # If a deployment has started during the upload, the JARs of its record are uploaded later.
+    if [ "$uploaded_by" != "$java" ] && has_repository && upload_jars "$1" && is_unchanged "$1"; then
+        uploaded_by=$java
+    fi
     if [ "$is_pruned" = no ]; then prune_jars "$1"; fi
     is_pruned=yes
     # A JAR from a remote repository is never found, so the interval grows.
@@ -83,7 +104,7 @@ repeat_record() { # record, reports
         agreed_at=$(now)
     elif [ "$(seconds_since "$agreed_at")" -ge "$RETRY_INTERVAL" ]; then
         agreed_at=$(now)
-        write_override desired "$1"
+        is_newest "$1" && write_override desired "$1"
     fi
 }
 # Whether a record is the newest one. A deployment is saved by a quorum, so any quorum includes a node that has it.

@@ -22,8 +22,7 @@ start_process() {
     export NODE_ID CLUSTER_PEERS PEERS="$CLUSTER_PEERS" GENESIS_VOTERS="$roster"
     write_settings
     log_once "starting as $NODE_ID with the core nodes $roster"
-    exec_node "$@" &
-    java=$!
+    launch_node "$@"
 }
 
 advance_join() {
@@ -42,6 +41,14 @@ advance_join() {
 should_slot_serve() {
     [ -e /tmp/joined-once ] && { [ "$health" = healthy ] || [ "$health" = leaderless ]; }
 }
+describe_health() {
+    case $health in
+    down) echo 'Aether does not respond' ;;
+    leaderless) echo 'the core nodes have no leader' ;;
+    healthy) echo 'it is waiting for its applications' ;;
+    *) echo 'Aether has no quorum' ;;
+    esac
+}
 # Returns when the process must stop, and sets `reason`.
 watch_process() {
     started_at=$(now) api=''
@@ -58,10 +65,16 @@ watch_process() {
         advance_join
         set_flag /tmp/health/serving should_slot_serve
         set_flag /tmp/health/ready should_slot_serve
+        report_readiness describe_health
         if [ -e /tmp/joined-once ] && [ "$formed_early" = no ]; then pause "$INTERVAL_SECONDS"; else pause "$SLOT_POLL_SECONDS"; fi
     done
     wait "$java"
     reason="it exited with status $?"
+    # One that has responded may only have met a failed formation.
+    if [ -z "$api" ] && [ -e /tmp/failure ]; then
+        report_failure "$reason"
+        exit 1
+    fi
 }
 
 stop_process() { # seconds for load balancers to notice

@@ -5,22 +5,29 @@
 
 terminate_node() {
     trap '' TERM
+    is_terminating=yes
     if [ -z "$java" ]; then exit 143; fi
     kill "$watcher"
     wait "$watcher" 2>/dev/null
+    record_rollout
     leave_load_balancer
     rm -f /tmp/restart # without it, the loop below starts no new process
-    if [ -e /tmp/joined-once ]; then
-        record_departure
-        record_rollout
-    fi
+    if [ -e /tmp/joined-once ]; then record_departure; fi
     pause "$DRAIN_SECONDS" # load balancers need time to notice
     # Kubernetes deletes retiring nodes together. Their applications need time to move.
     if [ "$is_retiring" = yes ]; then pause $((RETIRE_STAGGER * later_count)); fi
     kill -TERM "$java"
 }
+exit_container() {
+    if [ "$is_terminating" = no ]; then
+        pause 1 # for Java's last lines to reach the log
+        [ -e /tmp/joined-once ] ||
+            report_failure "$(grep -s . /tmp/restart || echo "it exited with status $status: see the lines above")"
+    fi
+    exit "$status"
+}
 
-java='' watcher='' restarts=0 given_id=${NODE_ID:-}
+java='' watcher='' is_terminating=no restarts=0 given_id=${NODE_ID:-}
 trap terminate_node TERM # as process 1, a shell without a trap ignores SIGTERM
 rm -f /tmp/write-repairs # on Kubernetes, /tmp outlives the container
 prepare_node wc
@@ -36,8 +43,7 @@ while :; do
     write_settings
     find_size
     export CORE_MAX="$size"
-    exec_node "$@" &
-    java=$!
+    launch_node "$@"
     watch_node "$restarts" &
     watcher=$!
     while :; do # the trap also interrupts `wait`
@@ -46,15 +52,16 @@ while :; do
         kill -0 "$java" 2>/dev/null || break
     done
     kill "$watcher" 2>/dev/null
+    java=''
+    leave_load_balancer
     # A failure before the node has joined may be transient, so it is retried in place. Otherwise the container exits,
     # and the platform deregisters the node at once and may move it to another host.
-    if [ ! -e /tmp/restart ] || [ $# -gt 0 ]; then exit "$status"; fi
+    if [ ! -e /tmp/restart ] || [ $# -gt 0 ]; then exit_container; fi
     if [ -e /tmp/repair ]; then
         restarts=0
     elif [ -e /tmp/joined-once ] || [ "$restarts" -ge 4 ]; then
-        exit "$status"
+        exit_container
     else
         restarts=$((restarts + 1))
     fi
-    java=''
 done

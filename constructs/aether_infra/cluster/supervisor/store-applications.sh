@@ -85,12 +85,16 @@ prune_jars() { # record
     find "$APPLICATIONS" -mindepth 1 -depth -type d -exec rmdir {} + 2>/dev/null
 }
 # The cluster's repository has three copies of a JAR, in memory. A restart loses one of them.
+# Builds of one version share their coordinates, so only the JAR that the current record names may be uploaded.
 upload_jars() { # record, optional application
+    is_newest "$1" || return
     record_rows "$1" | {
         outcome=0
-        while read -r _ application _ _ _ _ stored; do
+        while read -r _ application _ _ _ sha1 stored; do
             jar=$(jar_path "$stored")
             [ "${2:-$application}" = "$application" ] && [ -s "$APPLICATIONS/$jar" ] || continue
+            [ "$sha1" = - ] || [ "$sha1" = "$(checksum "$APPLICATIONS/$jar")" ] || continue
+            is_unchanged "$1" || exit 1
             admin_request "/repository/$jar" -T "$JAR_TIMEOUT" -t 1 --post-file "$APPLICATIONS/$jar" >/dev/null
             case $? in
             0) ;;

@@ -6,9 +6,9 @@
 
 log_waiting() { # the output of decide_waiting
     if [ "$1" = degraded ]; then
-        log_once "the cluster is degraded: this node cannot rejoin. To repair it, run aether-infra restart --all"
+        report_unready "the cluster is degraded: this node cannot rejoin. To repair it, run aether-infra restart --all"
     else
-        log_once "waiting for the other core nodes: $same of $total are waiting with the same settings"
+        report_unready "waiting for the other core nodes: $same of $total are waiting with the same settings"
     fi
 }
 # Replacing the next slot may end the quorum, and with it the last chance to copy. Fails if a copy was due, and failed.

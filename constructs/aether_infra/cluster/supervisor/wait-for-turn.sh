@@ -1,4 +1,4 @@
-# Delay the start of a core node until the others can accept it, and so that no two start at the same moment.
+# Delay the start of a node until the others can accept it, and so that no two core nodes start at the same moment.
 #
 # Reads: CORE_MAX NODE_ID PREVIOUS_NODE_TIMEOUT REJOIN_SECONDS START_STAGGER core earlier is_core later leader members
 # Sets: nothing
@@ -33,7 +33,9 @@ wait_for_previous_node() { # its host, timeout
     pause "$START_STAGGER"
 }
 wait_for_turn() {
+    if [ "$is_core" = no ]; then wait_for_agreement; fi
     if [ "$is_core" = no ] || [ "$REJOIN_SECONDS" = 0 ]; then return; fi
+    report_unready 'it is waiting for its turn to join'
     live=0 dead_earlier=0 previous=''
     for host in $earlier; do
         if is_live "$host"; then live=$((live + 1)); else dead_earlier=$((dead_earlier + 1)); fi

@@ -2,23 +2,25 @@
 #
 # /tmp/health/serving  exists while the node can receive traffic; load balancers request this file
 # /tmp/health/ready    the same for Kubernetes, whose rolling updates also wait for it
-# /tmp/health/member   exists while the node is a connected member, even if it lacks an application
+# /tmp/health/member   exists while a majority of the core nodes sees the node vote, even if it lacks an application
 # /tmp/health/stuck    exists while the node is waiting to restart, because it lacks an instance or cannot write
 # /tmp/joined          exists once the next core node may be updated
 # /tmp/joined-once     exists once the node has joined its cluster
 # /tmp/restart         says why the node must be restarted
 # /tmp/repair          exists if that restart must keep the container, which is faster
+# /tmp/lacked-instance exists if the previous process lacked an instance, so that a restart has been tried
 #
 # Reads: API_CONFIG_OVERRIDES API_DIALECT API_DRAIN API_LOADED_SLICES FAST_INTERVAL KILL_TIMEOUT LAG_TIMEOUT NODE_ID
-#   RECORD WORKER_KILL_TIMEOUT api can_write has_joined is_core is_ready is_unmanaged java leader live_peers locks
-#   members overrides runs_all state stuck_seconds
+#   RECORD WORKER_KILL_TIMEOUT api can_write has_joined inactive is_core is_ready is_unmanaged java leader
+#   leaderless_seconds live_peers locks members overrides runs_all started_at state stuck_seconds
 # Sets: api can_repair has_jars has_joined has_state inactive is_complete is_cut_off is_draining is_stuck is_unmanaged
-#   known_routes lost_routes restarts runs_all state state_seconds uptime
+#   known_routes leaderless_seconds lost_routes restarts runs_all started_at state state_seconds uptime
 
 restart() { # reason
     log "restarting the node: $1"
     leave_load_balancer
     echo "$1" >/tmp/restart
+    set_flag /tmp/lacked-instance [ -n "$inactive" ]
     kill -TERM "$java"
     if [ "$is_core" = yes ]; then pause "$KILL_TIMEOUT"; else pause "$WORKER_KILL_TIMEOUT"; fi
     kill -KILL "$java" 2>/dev/null
@@ -29,16 +31,17 @@ should_serve() {
         # Workers never report readiness.
         [ "$is_unmanaged" = yes ] && { [ "$is_ready" = yes ] || [ "$is_core" = no ]; }
     else
-        [ "$has_joined" = yes ] && [ "$state" != isolated ] && [ "$state" != dead ] && can_serve &&
-            [ "$stuck_seconds" -lt "$LAG_TIMEOUT" ]
+        [ "$has_joined" = yes ] && [ "$state" != isolated ] && [ "$state" != dead ] && is_majority "$live_peers" &&
+            can_serve && [ "$stuck_seconds" -lt "$LAG_TIMEOUT" ]
     fi
 }
-is_connected_member() {
-    [ "$has_joined" = yes ] && [ "$state" = connected ]
-}
 should_be_ready() {
-    [ -e /tmp/health/serving ] || { [ -e /tmp/joined ] && [ "$has_joined" = no ] && [ ! -s /tmp/write-repairs ]; } || return
-    may_become_ready "${live_peers:-0}"
+    if [ "$has_joined" = yes ]; then
+        [ -e /tmp/health/serving ] || must_stay_ready || return
+    else
+        [ -e /tmp/health/serving ] || { [ -e /tmp/joined ] && [ ! -s /tmp/write-repairs ]; } || return
+    fi
+    may_become_ready
 }
 
 # A leader that has stopped remains ON_DUTY in the cluster state. When it returns, it is assigned work before it has
@@ -70,8 +73,9 @@ maintain_cluster() {
 }
 act() { # the output of `decide`
     case $1 in
-    restart\ *) restart "${1#restart }" ;;
+    restart\ *) withdraw_vote && restart "${1#restart }" ;;
     repair\ *)
+        withdraw_vote || return
         if [ "$can_write" = no ]; then echo "$1" >>/tmp/write-repairs; fi
         touch /tmp/repair
         restart "${1#repair }"
@@ -79,7 +83,8 @@ act() { # the output of `decide`
     proceed) touch /tmp/joined ;;
     join)
         log "the node has joined its cluster"
-        has_joined=yes can_repair=$runs_all
+        has_joined=yes can_repair=yes
+        if [ -e /tmp/lacked-instance ]; then can_repair=$runs_all; fi
         touch /tmp/joined-once /tmp/joined
         ;;
     fall-back)
@@ -94,17 +99,25 @@ act() { # the output of `decide`
 }
 is_about_to_change() {
     if [ "$is_unmanaged" = yes ]; then return 1; fi
-    needs_repair || [ "$has_joined" = no ] || { [ "$is_core" = no ] && [ "$state" != connected ]; }
+    needs_repair || [ "$has_joined" = no ] || [ "$state" != connected ]
+}
+# `leaderless_seconds` only pauses while another node restarts. If it started again, no second node would get its turn.
+enter_state() { # state
+    time=$(now)
+    if [ "$state" = leaderless ]; then leaderless_seconds=$((leaderless_seconds + time - observed_at)); fi
+    if [ "$1" = connected ]; then leaderless_seconds=0; fi
+    if [ "$1" != "$state" ]; then state=$1 state_since=$time; fi
+    observed_at=$time state_seconds=$((time - state_since)) uptime=$((time - started_at))
 }
 
 watch_node() { # how often the node was restarted because it had not joined
     restarts=$1 started_at=$(now) state='' has_joined=no is_unmanaged=no is_draining=no known_routes='' lost_routes=no
     runs_all=yes is_complete=yes is_stuck=no has_jars=no has_state=yes api=unknown can_repair=no inactive=''
+    leaderless_seconds=0
+    if [ "$is_core" = no ]; then await_demotion; fi
     while :; do
         observe_node
-        new_state=$(classify_node)
-        if [ "$state" != "$new_state" ]; then state=$new_state state_since=$(now); fi
-        state_seconds=$(seconds_since "$state_since") uptime=$(seconds_since "$started_at")
+        enter_state "$(classify_node)"
         case $state in
         isolated | leaderless) [ "$has_joined" = yes ] || close_rollout_gate ;;
         connected)
@@ -123,8 +136,9 @@ watch_node() { # how often the node was restarted because it had not joined
         act "$(decide)"
         if [ "$state" = connected ]; then resize; fi
         set_flag /tmp/health/serving should_serve
+        set_flag /tmp/health/member is_voting_member
         set_flag /tmp/health/ready should_be_ready
-        set_flag /tmp/health/member is_connected_member
+        report_readiness describe_state
         if is_about_to_change; then pause "$FAST_INTERVAL"; else await_next_round; fi
     done
 }

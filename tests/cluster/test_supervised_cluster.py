@@ -1,0 +1,173 @@
+"""What the supervisors of a cluster do together, in the situations that real nodes have shown."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+import pytest
+from supervised_cluster import CORE, Node, SupervisedCluster
+
+from aether_infra.applications.repository import checksum
+
+pytestmark = pytest.mark.slow
+JAR = "g/web/1/web-1.jar"
+DESIRED = "aether-infra.desired"
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    with closing(SupervisedCluster(tmp_path)) as cluster:
+        yield cluster
+        print(*cluster.log, sep="\n")  # noqa: T201
+
+
+def form(cluster: SupervisedCluster) -> list[Node]:
+    nodes = [cluster.nodes.get(node_id) or cluster.add(node_id) for node_id in CORE]
+    assert cluster.run(120, until=lambda: all(node.has_flag("serving") for node in nodes))
+    return nodes
+
+
+def split(cluster: SupervisedCluster, *, is_healed: bool = False) -> None:
+    """Leave node-1 as the leader of the workers. Aether does not reconnect when the network has healed."""
+
+    def update_views() -> None:
+        for side in (CORE[1:], [each for each in cluster.nodes if each not in CORE[1:]]):
+            for node in map(cluster.nodes.get, side):
+                node.leader, node.members = side[0], side
+                node.unreachable = () if is_healed else cluster.nodes.keys() - side
+
+    cluster.update_views = update_views
+
+
+def test_a_minority_leaves_the_load_balancer_and_only_it_restarts(cluster):
+    first, *majority = form(cluster)
+    split(cluster)
+    cluster.run(20)
+    assert not first.has_flag("serving")
+    assert not first.has_flag("member")
+    split(cluster, is_healed=True)
+    cluster.run(50)
+    assert first.stops == 1
+    assert all(node.has_flag("serving") and not node.stops for node in majority)
+
+
+def test_a_worker_starts_only_when_all_core_nodes_agree_on_a_leader(cluster):
+    form(cluster)
+    worker = cluster.add("worker")
+    for is_healed in (False, True):
+        split(cluster, is_healed=is_healed)
+        assert not cluster.run(15, until=lambda: worker.starts)
+    cluster.update_views = cluster.connect_all
+    assert cluster.run(15, until=lambda: worker.starts)
+
+
+def test_a_starting_worker_stops_as_soon_as_a_partition_begins(cluster):
+    form(cluster)
+    worker = cluster.add("worker")
+    assert cluster.run(5, until=lambda: worker.starts)
+    split(cluster)
+    assert cluster.run(2, until=lambda: worker.stops)
+
+
+@pytest.mark.parametrize(("role", "is_admitted"), [("WORKER", True), ("CORE", False)])
+def test_a_worker_that_keeps_its_vote_stops_without_having_served(cluster, role, is_admitted):
+    form(cluster)
+    worker = cluster.add("worker")
+    worker.role = role
+    assert cluster.run(5, until=lambda: worker.starts)
+    worker.keys = dict(cluster.nodes["node-1"].keys)
+    assert cluster.run(25, until=lambda: worker.has_flag("serving")) == is_admitted
+    assert bool(worker.stops) != is_admitted
+
+
+@pytest.mark.parametrize("stuck", CORE[:2])
+def test_every_node_of_a_new_cluster_without_a_leader_gets_its_restart(cluster, stuck):
+    nodes = list(map(cluster.add, CORE))
+    cluster.update_views = lambda: cluster.connect_all(
+        "node-1" if cluster.nodes[stuck].starts > 1 else "none"
+    )
+    assert cluster.run(450, until=lambda: all(node.has_flag("serving") for node in nodes))
+    assert max(node.stops for node in nodes) == 1
+    assert any(line.endswith("not ready: the core nodes have no leader") for line in cluster.log)
+
+
+def test_a_survivor_restarts_if_it_keeps_a_dead_connection_to_a_node_that_has_returned(cluster):
+    survivor, _, returned = nodes = form(cluster)
+
+    def update_views() -> None:
+        cluster.connect_all()
+        if not survivor.stops:
+            returned.members = CORE[1:]
+
+    cluster.update_views = update_views
+    cluster.run(45)
+    assert [node.stops for node in nodes] == [1, 0, 0]
+
+
+def test_a_node_with_a_dead_connection_to_the_leader_makes_no_voter_restart(cluster):
+    first, isolated, last = nodes = form(cluster)
+
+    def update_views() -> None:
+        first.members = last.members = [first.id, last.id]
+        isolated.members = [first.id, isolated.id]
+
+    cluster.update_views = update_views
+    cluster.run(45)
+    assert [node.stops for node in nodes] == [0, 1, 0]
+
+
+@pytest.mark.parametrize("state", ["LOADING", None], ids=["stuck", "never assigned"])
+def test_two_nodes_that_return_without_an_instance_restart_one_at_a_time(cluster, state):
+    survivor, *returned = nodes = list(map(cluster.add, CORE))
+
+    def update_views() -> None:
+        cluster.connect_all()
+        states = {node.id: "ACTIVE" if node is survivor or node.starts > 1 else state for node in nodes}
+        instances = [{"nodeId": id_, "state": each} for id_, each in states.items() if each]
+        listed = {"artifact": "g:web:1", "version": "1", "targetInstances": 3, "instances": instances}
+        for node in nodes:
+            loaded = ["g:web:1"] if states[node.id] == "ACTIVE" else []
+            node.responses = {"/api/slices": {"slices": [listed]}, "/api/node/slices": {"slices": loaded}}
+        assert not all(node.stops and not node.is_running for node in returned), "the quorum is lost"
+
+    cluster.update_views = update_views
+    assert cluster.run(330, until=lambda: all(node.starts > 1 for node in returned))
+
+
+def record_of(generation: int, content: str) -> str:
+    return f"{generation};current g:app:1 g:web:1 3 0 {checksum(content.encode())} g:web:1"
+
+
+def save(node: Node, generation: int, content: str) -> Node:
+    jar = node.directory / "applications" / JAR
+    jar.parent.mkdir(parents=True)
+    jar.write_text(content)
+    (node.directory / "applications/desired").write_text(record_of(generation, content) + "\n")
+    return node
+
+
+def has_new_jar(node: Node) -> bool:
+    return (node.directory / "applications" / JAR).read_text() == "new"
+
+
+@pytest.mark.parametrize("view", [{}, {DESIRED: record_of(1, "old")}], ids=["not synced", "missed the write"])
+def test_a_returning_node_overwrites_neither_a_newer_record_nor_its_jar(cluster, view):
+    for node_id in CORE[:2]:
+        save(cluster.add(node_id), 2, "new")
+    assert cluster.run(60, until=lambda: cluster.repository)
+    returning = save(cluster.add("node-3"), 1, "old")
+
+    def update_views() -> None:
+        cluster.connect_all()
+        returning.keys = view | returning.keys
+
+    cluster.update_views = update_views
+    assert cluster.run(120, until=lambda: has_new_jar(returning))
+    assert not {"old", record_of(1, "old")} & {content for _, content in cluster.writes}
+
+
+@pytest.mark.parametrize("stale", CORE[:2])
+def test_no_old_jar_is_uploaded_after_a_restart_of_all_nodes(cluster, stale):
+    nodes = [save(cluster.add(each), *((1, "old") if each == stale else (2, "new"))) for each in CORE]
+    assert cluster.run(150, until=lambda: all(map(has_new_jar, nodes)))
+    assert (f"/repository/{JAR}", "old") not in cluster.writes

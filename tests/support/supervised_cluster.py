@@ -1,0 +1,196 @@
+"""Runs the real supervisor of every node in virtual time, with its own disk, against nodes whose views a test sets.
+
+`simulation.py` has a detailed Aether and one supervisor. This one is for what supervisors do to each other.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+from collections.abc import Callable, Collection
+from pathlib import Path
+from typing import Any
+
+from attrs import define, field
+
+from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, render_supervisor
+
+CORE = ("node-1", "node-2", "node-3")
+MAIN = r"""
+exec 3>&1 4<&0
+if command -v mawk >/dev/null; then awk() { mawk "$@"; }; fi
+call() {
+    printf '%s\t%s\t%s\n' "$1" "$2" "$3" >&3
+    read -r call_status call_body <&4 || exit
+    printf %s "$call_body"
+    return "$call_status"
+}
+now() { call now; }
+pause() { call pause "$1"; }
+log() { call log "$*"; }
+get() { call get "$1" "$2"; }
+has_flag() { call flag "$1" "$2"; }
+admin_request() {
+    for call_data; do :; done
+    case $* in *--post-file*) call_data=$(tr '\n' '|' <"$call_data") ;; esac
+    call post "$1" "$call_data"
+}
+kill() { call stop; exit; }
+report_address() { :; }
+FAST_INTERVAL=$INTERVAL_SECONDS size=$CORE_MAX restarts=0
+while :; do
+    wait_for_turn
+    java=$(call start) || exit
+    (watch_node "$restarts")
+    restarts=$((restarts + 1))
+done
+"""
+
+
+@define
+class Node:
+    """A node's process as its API shows it, and its supervisor."""
+
+    id: str
+    directory: Path
+    shell: subprocess.Popen[str]
+    is_running: bool = False
+    starts: int = 0
+    stops: int = 0
+    leader: str = "none"
+    members: Collection[str] = ()
+    unreachable: Collection[str] = ()
+    role: str = "CORE"
+    keys: dict[str, str] = field(factory=dict)
+    """The dynamic configuration. A new process gets later writes, but earlier ones only if the test syncs it."""
+    responses: dict[str, Any] = field(factory=dict)
+    """Further responses, by path."""
+    wakes_at: int = 0
+    is_paused: bool = False
+
+    def has_flag(self, name: str) -> bool:
+        return (self.directory / "health" / name).exists()
+
+
+class SupervisedCluster:
+    """Three core nodes and any workers. `update_views` plays the part of the consensus, before each request."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.now = 1000
+        self.nodes: dict[str, Node] = {}
+        self.log: list[str] = []
+        self.writes: list[tuple[str, str]] = []
+        """Every change of a key or a JAR, with the new content."""
+        self.repository: dict[str, str] = {}
+        self.update_views: Callable[[], None] = self.connect_all
+
+    @property
+    def running(self) -> list[Node]:
+        return [node for node in self.nodes.values() if node.is_running]
+
+    def connect_all(self, leader: str = CORE[0]) -> None:
+        members = [node.id for node in self.running]
+        for node in self.running:
+            node.members = members
+            node.leader = leader if len(members) > 1 else "none"
+
+    def add(self, node_id: str) -> Node:
+        """Start a container."""
+        directory = self.directory / node_id
+        (directory / "health").mkdir(parents=True)
+        script = re.sub("/(tmp|data)/", f"{directory}/", render_supervisor(FIXED_ID_SCRIPTS[:-1])) + MAIN
+        cluster = AetherCluster(name="test")
+        environment = cluster.environment(cluster.peers({each: each for each in CORE}), node_id)
+        shell = subprocess.Popen(
+            ["sh", "-c", script],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            env={"PATH": os.environ["PATH"], **environment},
+            text=True,
+        )
+        self.nodes[node_id] = Node(node_id, directory, shell, wakes_at=self.now)
+        return self.nodes[node_id]
+
+    def run(self, seconds: int, until: Callable[[], object] = bool) -> bool:
+        """Let time pass. Returns early, with True, when a condition holds."""
+        end = self.now + seconds
+        while not until():
+            node = min(self.nodes.values(), key=lambda each: each.wakes_at)
+            if node.wakes_at > end:
+                self.now = end
+                return False
+            self.now = node.wakes_at
+            self._run_until_pause(node)
+        return True
+
+    def close(self) -> None:
+        for node in self.nodes.values():
+            with node.shell:
+                node.shell.kill()
+
+    def _run_until_pause(self, node: Node) -> None:
+        if node.is_paused:
+            print(0, file=node.shell.stdin, flush=True)
+        while True:
+            name, first, second = node.shell.stdout.readline().removesuffix("\n").split("\t")
+            if name == "pause":
+                node.wakes_at, node.is_paused = self.now + int(first), True
+                return
+            self.update_views()
+            body = self._respond(node, name, first, second)
+            text = body if isinstance(body, str) else json.dumps(body)
+            print("1" if body is None else f"0 {text}", file=node.shell.stdin, flush=True)
+
+    def _respond(self, node: Node, name: str, first: str, second: str) -> Any:
+        match name:
+            case "get" | "flag":
+                target = node if first == "127.0.0.1" else self.nodes.get(first)
+                if not target or not target.is_running or target.id in node.unreachable:
+                    return None
+                return self._get(target, second) if name == "get" else {True: ""}.get(target.has_flag(second))
+            case "now":
+                return self.now
+            case "post":
+                self._post(first, second)
+            case "log":
+                self.log.append(f"{self.now} {node.id}: {first}")
+            case "start":
+                node.is_running, node.keys = True, {}
+                node.starts += 1
+                return node.starts
+            case "stop":
+                node.is_running = False
+                node.stops += 1
+        return ""
+
+    def _get(self, node: Node, path: str) -> Any:
+        empty = ("/health/live", "/health/ready", "/api/node/routes", "/api/slices", "/api/blueprints")
+        return {
+            **dict.fromkeys(empty, "{}"),
+            **self.repository,
+            **node.responses,
+            "/api/status": {
+                "nodeId": node.id,
+                "leader": node.leader,
+                "cluster": {"nodes": [{"id": id_} for id_ in node.members]},
+            },
+            "/api/nodes": {"nodes": [{"nodeId": node.id, "role": node.role}]},
+            "/api/config/overrides": node.keys,
+        }.get(path)
+
+    def _post(self, path: str, body: str) -> None:
+        if path.startswith("/repository/"):
+            self.repository[path] = body
+            self.writes.append((path, body))
+        elif path == "/api/config":
+            self.write(**json.loads(body))
+
+    def write(self, key: str, value: str) -> None:
+        """Commit a key on the nodes that run."""
+        self.writes.append((key, value))
+        for node in self.running:
+            node.keys[key] = value
