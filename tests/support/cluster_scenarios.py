@@ -12,8 +12,7 @@ import pytest
 from cdktf import App, TerraformStack, Testing
 from steps import AnyStep
 
-from aether_infra.aws.ec2 import Ec2Cluster
-from aether_infra.cluster.cluster import HEAP_PLACEHOLDER, AetherCluster
+from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.releases import DEFAULT_IMAGE, find_release
 
 RUNNERS = Path(__file__).parents[1] / "integration/cluster"
@@ -36,8 +35,7 @@ MARKS = [
 def write_stack(construct: type[Any], path: Path, **settings: Any) -> Path:
     """Write the Terraform JSON of a stack with one cluster."""
     stack = TerraformStack(App(), "test")
-    heap = {"heap_mib": HEAP_PLACEHOLDER} if construct is Ec2Cluster else {}
-    construct(stack, "cluster", image=DEFAULT_IMAGE, cluster=AetherCluster(name="test", **heap, **settings))
+    construct(stack, "cluster", image=DEFAULT_IMAGE, cluster=AetherCluster(name="test", **settings))
     path.write_text(Testing.synth(stack), encoding="utf-8")
     return path
 
@@ -45,15 +43,16 @@ def write_stack(construct: type[Any], path: Path, **settings: Any) -> Path:
 def run_steps(
     subtests: pytest.Subtests, runner: str, stack: Path, *steps: AnyStep, jar: str | None = NODE_JAR
 ) -> None:
-    """Run the steps until one fails. The nodes' logs are written next to the stack."""
+    """Run the steps until one fails. Their output and the nodes' logs are written next to the stack."""
     command = ["sh", "-c", PRIORITIZE, "sh", sys.executable, RUNNERS / runner, stack, *map(str, steps)]
     command += ["--logs", stack.parent]
     if jar:
         command += ["--limit", "900", "--jar", jar, "--application", os.environ["AETHER_SLICE_JAR"]]
-    result = subprocess.run(
-        command, capture_output=True, text=True, timeout=3500, check=False, start_new_session=True
-    )
-    passed = result.stdout.count("] passed: ")
+    path = stack.with_name("steps.txt")
+    with path.open("wb") as file:
+        subprocess.run(command, stdout=file, stderr=file, timeout=3500, check=False, start_new_session=True)
+    output = path.read_text(encoding="utf-8")
+    passed = output.count("] passed: ")
     for number, step in enumerate(steps[: passed + 1], 1):
         with subtests.test(f"step {number}: {step}"):
-            assert number <= passed, result.stdout + result.stderr
+            assert number <= passed, output

@@ -1,12 +1,13 @@
 """The steps of a scenario with running nodes.
 
-`str` of a step is its argument for `local_cluster.py` or `slot_cluster.py`, whose method of that name describes it.
+`str` of a step is its argument for a runner such as `local_cluster.py`, whose method of that name describes it.
 """
 
 from __future__ import annotations
 
 from enum import StrEnum, auto
 from pathlib import Path
+from typing import Literal
 
 from attrs import frozen
 
@@ -33,6 +34,20 @@ class Step(StrEnum):
     DEGRADED = auto()
     LOSE_QUORUM = auto()
     LEFT_ALONE = auto()
+    DEPLOY_PROBE = auto()
+    SLOW_REQUEST = auto()
+    EXECUTE = auto()
+
+
+@frozen
+class OnNode:
+    """A step of `real_cluster.py` that singles out one core node."""
+
+    name: Literal["split", "survive", "redeploy", "recover"]
+    number: int
+
+    def __str__(self) -> str:
+        return f"{self.name}={self.number}"
 
 
 @frozen
@@ -93,4 +108,4 @@ class Delete:
         return f"delete={self.nodes}"
 
 
-AnyStep = Step | Kill | Cut | Outage | Restart | Roll | Scale | Delete
+AnyStep = Step | OnNode | Kill | Cut | Outage | Restart | Roll | Scale | Delete

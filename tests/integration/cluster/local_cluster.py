@@ -143,16 +143,12 @@ class Node(threading.Thread):
         self.log.touch()
         dns = WORK / f"resolv.conf-{number}"
         dns.write_text(f"nameserver {GATEWAY}\n{definition.dns_options}", encoding="utf-8")
-        self.volumes = [f"{dns}:/etc/resolv.conf", f"{self.log}:/var/log/aether.log"]
+        self.volumes = [f"{dns}:/etc/resolv.conf"]
         self.volumes += [f"{path}:{path}" for path in options.directories if not path.is_relative_to("/usr")]
         self.volumes += [f"{options.jar}:/app/aether-node.jar"] if options.jar else []
         self.image_environment = {
             "PATH": f"{options.java.parent}:{containers.FAKES}/container_bin:/usr/sbin:/usr/bin:/sbin:/bin",
             "TIME_FACTOR": str(options.time_factor),
-        }
-        self.image_environment |= {
-            "IMAGE_VOLUMES": " ".join("{0}:{0}".format(volume.split(":")[1]) for volume in self.volumes),
-            "IMAGE_ENVIRONMENT": json.dumps(self.image_environment),
         }
         self.containers: list[Container] = []
         self.starts, self.pause_seconds = 0, 5
@@ -166,6 +162,8 @@ class Node(threading.Thread):
         """Whether the node is registered with the load balancer."""
         self.exit_status = 0
         """Exit status of the node's last process."""
+        self.blocked: Sequence[int] = ()
+        """The numbers of the nodes whose packets do not reach it."""
 
     def run(self) -> None:
         """Run the node, and restart it whenever it exits."""
@@ -203,6 +201,18 @@ class Node(threading.Thread):
         run(f"ip -n {self.network} address add {self.address}/16 dev eth0")
         run(f"ip -n {self.network} link set eth0 up")
         run(f"ip -n {self.network} link set lo up")
+        if self.blocked:
+            self.block(self.blocked)
+
+    def block(self, numbers: Sequence[int]) -> None:
+        """Drop the packets of exactly these nodes, also after they or this node get another address."""
+        self.blocked = numbers
+        if not self.address:
+            return
+        iptables = f"ip netns exec {self.network} iptables --wait"
+        run(f"{iptables} --flush")
+        for number in numbers:
+            run(f"{iptables} --append INPUT --source 10.77.0.{number + 1}/255.255.0.255 --jump DROP")
 
     def write_files(self, container: Mapping[str, Any]) -> list[str]:
         """Write or update the files of a container, and return them as volumes."""
@@ -477,8 +487,9 @@ class Cluster:
         self.wait_until_healthy(f"kill -9 of the leader {node.id}, replaced after {pause_seconds} s")
 
     def crash(self) -> None:
-        """Kill the leader's JVM, but not its container."""
+        """Kill the leader's JVM. Its container then exits."""
         node = next(node for node in self.nodes if node.id == self.nodes[0].leader())
+        node.is_planned = True
         os.kill(node.java(), signal.SIGKILL)
         time.sleep(1)
         self.wait_until_healthy(f"Java of the leader {node.id} killed")
@@ -494,13 +505,17 @@ class Cluster:
         node.is_planned = False
 
     def worker(self) -> None:
-        """Add a worker. It restarts whenever it loses a core node."""
+        """Add a worker, and wait until it serves."""
+        self.create_worker().start()
+        self.wait_for_workers()
+
+    def create_worker(self) -> Node:
+        """A worker that has not been started. It restarts whenever it loses a core node."""
         definition = stacks.read_worker(json.loads(self.options.stack.read_text(encoding="utf-8")))
         worker = Node(WORKER_NUMBER + len(self.workers), definition, self.options)
         worker.may_restart = True
-        worker.start()
         self.workers.append(worker)
-        self.wait_for_workers()
+        return worker
 
     def wait_for_workers(self) -> None:
         """Wait until every worker passes the load balancer's health check."""

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import ast
 import json
 import re
-import shlex
 from collections.abc import Mapping
 from typing import Any
 
@@ -18,15 +16,6 @@ SECRETS = {
     "AETHER_CLUSTER_SECRET": "cluster-secret",
 }
 """The contents of the cloud's secret store."""
-SYSTEMD = """
-trap 'sh /etc/aether/machine.sh stop; exit "$(docker wait aether)"' TERM
-while :; do
-    sh /etc/aether/machine.sh prepare && sh /etc/aether/machine.sh run &
-    wait $!
-    sleep 5
-done
-"""
-"""A shell equivalent of the systemd service on a VM."""
 SMALL_HEAP = " -Xmx256m"
 """An additional Java option, because all nodes share one host."""
 
@@ -55,9 +44,7 @@ def read_core_nodes(stack: Mapping[str, Any]) -> list[NodeDefinition]:
     resources = stack["resource"]
     if "aws_ecs_service" in resources:
         return _read_fargate(resources)
-    if "kubernetes_stateful_set_v1" in resources:
-        return _read_kubernetes(resources)
-    return _read_ec2(resources, stack["locals"])
+    return _read_kubernetes(resources)
 
 
 def read_worker(stack: Mapping[str, Any]) -> NodeDefinition:
@@ -145,58 +132,6 @@ def _read_kubernetes(resources: Mapping[str, Any]) -> list[NodeDefinition]:
                 dns_options=f"search {domain} svc.cluster.local cluster.local\noptions ndots:5\n",
                 creates_in_order=False,
                 deregistration_seconds=int(container["lifecycle"]["pre_stop"]["exec"]["command"][-1]),
-            )
-        )
-    return nodes
-
-
-def _read_ec2(resources: Mapping[str, Any], values: Mapping[str, Any]) -> list[NodeDefinition]:
-    """The instances, with fakes for the parts that need AWS: the data volume, registry, secrets and instance tags."""
-    hosts = {
-        address["instance_id"]: _read_host(resources, address["service_id"])
-        for address in resources["aws_service_discovery_instance"].values()
-    }
-    association, *_ = resources["aws_ssm_association"].values()
-    document = _follow(resources, association["name"])
-    text = document["content"]
-    (step,) = json.loads(text[text.index("(") + 1 : text.rindex(")")])["mainSteps"]
-    call = step["inputs"]["runCommand"][-2]
-    joined = ast.literal_eval(_text(call[call.index(", [") + 2 : -1]))
-    check = {"command": ["CMD", "docker", "exec", "aether", *joined], "interval": 5, "timeout": 60}
-    nodes = []
-    for instance in resources["aws_instance"].values():
-        node_id = instance["tags"]["aether-node-id"]
-        user_data = values[re.findall(r"local\.([\w-]+)", call)[0]]
-        cloud_config = json.loads(user_data[user_data.index('"') : user_data.rindex('"') + 1])
-        written = json.loads(_text(cloud_config.removeprefix("#cloud-config\n")))["write_files"]
-        files = {file["path"]: file["content"] for file in written}
-        secrets = "".join(f"echo '{name}={value}'\n" for name, value in SECRETS.items())
-        files |= {
-            "/etc/aether/environment.sh": files["/etc/aether/environment.sh"]
-            + f'JAVA_OPTS="$JAVA_OPTS{SMALL_HEAP}"\n',
-            "/etc/aether/host.sh": f"echo NODE_ID={node_id}\n",
-            "/etc/aether/login.sh": "",
-            "/etc/aether/secrets.sh": secrets,
-            "/etc/aether/settings.sh": files["/etc/aether/settings.sh"] + "DEVICE=''\n",
-        }
-        exports = shlex.split(files["/etc/aether/environment.sh"])[1::2]
-        machine = {
-            "name": "machine",
-            "user": "0",
-            "command": ["sh", "-c", SYSTEMD],
-            "files": files,
-            "environment": {},
-            "healthCheck": check
-            | {"retries": 10_000, "startPeriod": 0},  # for Terraform only: no check replaces it
-            "data": ["/var/lib/aether/data"],
-            "stopTimeout": 180,
-        }
-        nodes.append(
-            NodeDefinition(
-                id=node_id,
-                host=hosts[node_id],
-                containers=[machine],
-                environment=dict(export.split("=", 1) for export in exports),
             )
         )
     return nodes

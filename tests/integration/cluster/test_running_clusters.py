@@ -14,7 +14,6 @@ import pytest
 from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps, write_stack
 from steps import Cut, Delete, Kill, Outage, Restart, Roll, Scale, Step
 
-from aether_infra.aws.ec2 import Ec2Cluster
 from aether_infra.aws.fargate import FargateCluster
 from aether_infra.cluster.releases import DEFAULT_RELEASE
 from aether_infra.kubernetes.aether_workload import AetherWorkload
@@ -49,8 +48,8 @@ def test_writes_work_soon_after_two_core_nodes_return_to_a_cluster_with_a_worker
     scenario(stack, Step.START, Step.DEPLOY, Step.WORKER, *[Outage(seconds=180)] * 5)
 
 
-def test_ec2_survives_crashes_and_restores_only_the_desired_applications(scenario, tmp_path):
-    stack = write_stack(Ec2Cluster, tmp_path / "stack.json", release=RELEASE)
+def test_a_cluster_survives_crashes_and_restores_only_the_desired_applications(scenario, tmp_path):
+    stack = write_stack(AetherWorkload, tmp_path / "stack.json", release=RELEASE)
     scenario(
         stack,
         Step.START,

@@ -13,7 +13,6 @@ from attrs import evolve
 from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps, write_stack
 from steps import Roll, Step
 
-from aether_infra.aws.ec2 import Ec2Cluster
 from aether_infra.aws.fargate import FargateCluster
 from aether_infra.cluster.releases import DEFAULT_RELEASE, RELEASES
 from aether_infra.kubernetes.aether_workload import AetherWorkload
@@ -32,7 +31,6 @@ def scenario(subtests):
     "construct",
     [
         pytest.param(FargateCluster, marks=pytest.mark.weekly),
-        pytest.param(Ec2Cluster, marks=pytest.mark.weekly),
         AetherWorkload,
     ],
 )

@@ -1,0 +1,176 @@
+"""Further steps for `local_cluster.py`, which depend on the consensus of real nodes. They use the real CLI."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+from http import HTTPStatus
+from pathlib import Path
+
+from local_cluster import FOREVER, OPERATOR_KEY, Cluster, Node, containers, log, main
+from probe_slice import build_probe
+
+from aether_infra.errors import AetherInfraError
+from aether_infra.operations.health import check_cluster
+from aether_infra.remote.management_api import ManagementApi
+
+DETECTION_SECONDS = 45
+"""Time for both sides of a partition to drop each other."""
+MINORITY_SECONDS = 40
+"""Time for which writes are sent to the minority. A worker that is not held back votes well before its end."""
+HEALTHY_SECONDS = 120
+"""Time from the start of the lost core nodes' containers until `status` is healthy."""
+
+
+def url_of(node: Node) -> str:
+    return f"http://{node.address}:{node.settings['MANAGEMENT_PORT']}"
+
+
+def call_probe(node: Node, seconds: int = 0) -> str | int:
+    """The build that has handled a request to a node, or the HTTP status of the failure."""
+    status, content = node.get(f"/hello/{seconds}", port=node.application_port, change=b"{}")
+    return content["message"] if status == HTTPStatus.OK else status
+
+
+class RealCluster(Cluster):
+    """A cluster of real nodes. A step's `number` is the position of a core node, starting at 1."""
+
+    build = ""
+    problems: Sequence[str] = ()
+
+    def deploy_probe(self, through: Node | None = None) -> None:
+        """Deploy a new build of the probe with `aether-infra app deploy`."""
+        self.build = f"build {time.monotonic():.0f}"
+        files = build_probe(self.build, self.options.logs, self.options.java, self.options.jar)
+        command = [Path(sys.executable).with_name("aether-infra"), "app", "deploy", *files]
+        subprocess.run(
+            [*command, "--url", url_of(through or self.nodes[0]), "--timeout", "300"],
+            env=os.environ | {"AETHER_API_KEY": OPERATOR_KEY},
+            check=True,
+            timeout=700,
+        )
+        log(f"{self.build} deployed")
+
+    def is_healthy(self) -> bool:
+        """Whether every core node passes the load balancer's check, and `status` finds no problem through it."""
+        problems = [f"{node.id} does not serve" for node in self.nodes if not node.serves("")]
+        for node in self.nodes:
+            try:
+                problems = (
+                    problems or check_cluster(ManagementApi.connect(url_of(node), OPERATOR_KEY)).problems
+                )
+            except AetherInfraError as error:
+                problems = [str(error)]
+        if problems and problems != self.problems:
+            log("; ".join(problems))
+        self.problems = problems
+        return not problems
+
+    def wait_for_status(self) -> None:
+        """Wait until the cluster is healthy. Every core node must then serve the latest build."""
+        self.wait_for("status is healthy", self.is_healthy)
+        builds = list(map(call_probe, self.nodes))
+        assert set(builds) == {self.build}, f"{builds} serve instead of {self.build}"
+
+    def slow_request(self) -> None:
+        """Send a POST request of 6 s through a worker. It must run once."""
+        assert call_probe(self.workers[0], seconds=6) == self.build
+        logs = "".join(node.log.read_text(encoding="utf-8") for node in self.nodes)
+        assert logs.count("handling a request of 6 s") == 1
+
+    def split(self, number: str) -> None:
+        """Cut off a core node with all workers, start another worker on its side, and heal the partition."""
+        node, majority = self.single_out(number)
+        processes = list(map(Node.java, majority))
+        worker = self.create_worker()
+        minority = [node, *self.workers]
+        for side, other_side in ((minority, majority), (majority, minority)):
+            for each in side:
+                each.block([other.number for other in other_side])
+        time.sleep(DETECTION_SECONDS)
+        self.start_in_minority(worker, node)
+        self.wait_for("the majority commits", lambda: majority[0].write("majority"))
+        for each in (*minority, *majority):
+            each.block(())
+        self.wait_until_healed()
+        assert processes == list(map(Node.java, majority)), "a node of the majority has restarted"
+
+    def survive(self, number: str) -> None:
+        """Kill all core nodes but one, start a worker beside it, and let the others return."""
+        node, lost = self.single_out(number)
+        outage = self.pool.submit(self.take_down, lost, DETECTION_SECONDS + MINORITY_SECONDS + 10)
+        time.sleep(DETECTION_SECONDS)
+        self.start_in_minority(self.create_worker(), node)
+        outage.result()
+        self.wait_until_healed()
+
+    def start_in_minority(self, worker: Node, node: Node) -> None:
+        """Start a worker. Its side must commit nothing, and be out of the load balancer."""
+        worker.start()
+        value, until = f"minority {time.monotonic()}", time.monotonic() + MINORITY_SECONDS
+        while time.monotonic() < until:
+            assert not node.write(value), "the minority has confirmed a write"
+            assert node.read() != value, "the minority has applied a write"
+            time.sleep(1)
+        assert not [each.id for each in (node, *self.workers) if each.serves("")], (
+            "the minority gets requests"
+        )
+
+    def wait_until_healed(self) -> None:
+        """Wait until the cluster is healthy and its workers serve without a vote. Then delete them."""
+        self.wait_for_workers()
+        self.wait_for_status()
+        assert len(set(map(Node.leader, self.nodes))) == 1, "there are two leaders"
+        assert not any(map(Node.is_ready, self.workers)), "a worker votes"
+        for worker in self.workers:
+            worker.pause_seconds = FOREVER
+            containers.stop(worker.containers[0].process.pid, 30)
+        self.wait_for("workers deleted", lambda: not any(worker.address for worker in self.workers))
+        self.workers.clear()
+
+    def redeploy(self, number: str) -> None:
+        """Deploy a changed JAR of the same version while a core node returns, and then restart that node."""
+        node, others = self.single_out(number)
+        self.take_down([node], 1)
+        self.wait_for(f"{node.id} is starting", node.java)
+        self.deploy_probe(others[0])
+        self.wait_for_status()
+        self.take_down([node], 1)
+        self.wait_for_status()
+
+    def recover(self, number: str) -> None:
+        """Kill all core nodes but one for three minutes. The cluster must be healthy soon after their return."""
+        self.take_down(self.single_out(number)[1], 180)
+        returned_at = time.monotonic()
+        self.wait_for_status()
+        assert time.monotonic() - returned_at <= HEALTHY_SECONDS
+
+    def execute(self) -> None:
+        """Wait until every core node runs the requests that it receives."""
+
+        def executes(node: Node) -> bool:
+            _, content = node.get(self.application_path, port=node.application_port)
+            return bool(content) and content["nodeId"] == node.id
+
+        self.wait_for(f"{len(self.nodes)} nodes execute requests", lambda: all(map(executes, self.nodes)))
+
+    def single_out(self, number: str) -> tuple[Node, list[Node]]:
+        """One core node, and the others. From now on, their supervisors may restart them."""
+        for node in self.nodes:
+            node.may_restart = True
+        chosen = self.nodes[int(number) - 1]
+        return chosen, [node for node in self.nodes if node is not chosen]
+
+    def take_down(self, nodes: Sequence[Node], seconds: int) -> None:
+        """Kill some nodes, and return when the platform starts them again."""
+        self.kill_containers(dict.fromkeys(nodes, seconds))
+        for node in nodes:
+            node.pause_seconds = 5
+        log(f"{' and '.join(node.id for node in nodes)} returned at {time.strftime('%X')}")
+
+
+if __name__ == "__main__":
+    main(RealCluster)

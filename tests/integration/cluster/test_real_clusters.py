@@ -1,0 +1,62 @@
+"""No node can split a cluster of real nodes or bring old code back, and the cluster recovers and grows.
+
+The outcomes depend on the order of messages, so each test repeats its step, with every core node in turn.
+`tests/cluster/test_supervised_cluster.py` covers the same decisions without real nodes. A partition needs `iptables`.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+
+import pytest
+from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps, write_stack
+from steps import OnNode, Roll, Step
+
+from aether_infra.aws.fargate import FargateCluster
+from aether_infra.cluster.releases import DEFAULT_RELEASE
+
+pytestmark = [
+    *MARKS,
+    pytest.mark.skipif(
+        not NODE_JAR or (NODE_RELEASE or DEFAULT_RELEASE) != DEFAULT_RELEASE,
+        reason="needs a real 1.0.0-alpha in AETHER_NODE_JAR",
+    ),
+]
+# All nodes share one host, and the optimizing compiler would take most of its CPU.
+write = partial(write_stack, FargateCluster, java_options="-XX:TieredStopAtLevel=1", garbage_collector="g1")
+
+
+def repeat(name, times):
+    return [OnNode(name, turn % 3 + 1) for turn in range(times)]
+
+
+@pytest.fixture
+def scenario(subtests, tmp_path):
+    stack = write(tmp_path / "stack.json", max_nodes=6)
+    return partial(run_steps, subtests, "real_cluster.py", stack, Step.START, Step.DEPLOY_PROBE)
+
+
+def test_a_worker_beside_a_cut_off_core_node_forms_no_second_quorum(scenario):
+    """The first partition cuts off the leader with two established workers."""
+    scenario(Step.WORKER, Step.WORKER, *repeat("split", 5))
+
+
+def test_a_worker_beside_the_only_survivor_forms_no_quorum(scenario):
+    scenario(*repeat("survive", 5))
+
+
+def test_a_slow_request_through_a_worker_runs_once(scenario):
+    scenario(Step.WORKER, Step.SLOW_REQUEST)
+
+
+def test_a_returning_node_never_brings_back_an_older_build(scenario):
+    scenario(*repeat("redeploy", 10))
+
+
+def test_status_is_healthy_soon_after_two_core_nodes_return(scenario):
+    scenario(*repeat("recover", 5))
+
+
+def test_growing_to_five_core_nodes_under_load_keeps_the_quorum_and_uses_all(scenario, tmp_path):
+    five = write(tmp_path / "five.json", core_nodes=5)
+    scenario(Step.DEPLOY, Step.LOAD, Roll(to=five), Step.RESIZE, Step.EXECUTE, Step.COUNT)
