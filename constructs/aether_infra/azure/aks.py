@@ -187,8 +187,6 @@ class AksCluster(AzureCluster):
         logs: Logs | None = None,
         **shared: Unpack[ClusterArguments],
     ) -> None:
-        if len(authorized_cidrs) > MAX_AUTHORIZED_NETWORKS:
-            raise ValueError(f"authorized_cidrs must have at most {MAX_AUTHORIZED_NETWORKS} items")
         problems = [
             *find_cidr_problems(
                 allowed_cidrs=allowed_cidrs,
@@ -199,6 +197,8 @@ class AksCluster(AzureCluster):
             *find_vm_problems(zones, vm_size=vm_size, system_vm_size=system_vm_size),
             *find_address_problems(address, internal_address, network, public=public),
         ]
+        if len(authorized_cidrs) > MAX_AUTHORIZED_NETWORKS:
+            problems.append(f"authorized_cidrs must have at most {MAX_AUTHORIZED_NETWORKS} items")
         super().__init__(scope, id_, image, secrets=secrets, problems=problems, **shared)
         self._claim_cluster_name(resource_group)
         self._record_exposure(

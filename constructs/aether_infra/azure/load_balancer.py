@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from math import ceil
 from typing import Literal, Unpack
 
-from cdktf import Fn, ITerraformDependable, Token
+from cdktf import Fn, ITerraformDependable, Op, Token
 from cdktf_cdktf_provider_azurerm.lb import Lb, LbFrontendIpConfiguration
 from cdktf_cdktf_provider_azurerm.lb_backend_address_pool import LbBackendAddressPool
 from cdktf_cdktf_provider_azurerm.lb_probe import LbProbe
@@ -115,7 +115,11 @@ class LoadBalancer(Construct):
     ) -> None:
         super().__init__(scope, id_)
         self.health = health
-        self.idle_minutes = ceil(idle_timeout_seconds / 60)
+        self.idle_minutes = (
+            Fn.ceil(Token.as_number(Op.div(idle_timeout_seconds, 60)))
+            if Token.is_unresolved(idle_timeout_seconds)
+            else ceil(idle_timeout_seconds / 60)
+        )
         private = {
             "subnet_id": address.network.subnet_id,
             "private_ip_address": address.ip,

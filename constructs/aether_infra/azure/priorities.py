@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from itertools import count
-from typing import Any
+from typing import Any, Final, cast
 
 import jsii
 from attrs import frozen
@@ -23,6 +23,8 @@ from cdktf_cdktf_provider_azurerm.network_security_rule import NetworkSecurityRu
 from constructs import IConstruct, IValidation
 
 from aether_infra.terraform.tree import scopes_of, stack_of
+
+RULE_TYPE: Final = "azurerm_network_security_rule"
 
 
 @frozen
@@ -87,7 +89,12 @@ class PriorityGuard:
                 return remote in rule.group
             return rule.group == reference or (rule.group, rule.resource_group) == (name, resource_group)
 
-        resources = (each for each in app.node.find_all() if isinstance(each, NetworkSecurityRule))
+        # A team's rules can come from its own generated bindings, so their class does not identify them.
+        resources = (
+            cast("NetworkSecurityRule", each)
+            for each in app.node.find_all()
+            if isinstance(each, TerraformResource) and each.terraform_resource_type == RULE_TYPE
+        )
         return [rule for rule in map(_read_rule, resources) if rule and is_in_group(rule)]
 
 
@@ -98,9 +105,7 @@ def _resolve(scope: IConstruct, value: Any) -> Any:
 
 def _read_rule(resource: NetworkSecurityRule) -> _Rule | None:
     """Read a rule with its overrides. None if it is outbound, or if its priority is unknown until apply."""
-    [block] = _resolve(resource, resource.to_terraform())["resource"][
-        "azurerm_network_security_rule"
-    ].values()
+    [block] = _resolve(resource, resource.to_terraform())["resource"][RULE_TYPE].values()
     if block["direction"] != "Inbound" or not isinstance(block["priority"], int):
         return None
     return _Rule(
@@ -129,7 +134,7 @@ def _report_change(rule: _Rule, other: _Rule, change: str) -> None:
     """Also order the two rules, because a deployed rule must change before the other one is created."""
     Annotations.of(rule.resource).add_info(f"uses {change}, to make room for {other.resource.node.path}")
     if stack_of(other.resource) is stack_of(rule.resource):
-        address = f"azurerm_network_security_rule.{rule.resource.friendly_unique_id}"
+        address = f"{RULE_TYPE}.{rule.resource.friendly_unique_id}"
         other.resource.depends_on = list(dict.fromkeys([*(other.resource.depends_on or ()), address]))
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from cdktf import TerraformIterator, TerraformResourceLifecycle, Token
+from cdktf import TerraformIterator, TerraformLocal, TerraformResourceLifecycle, Token
 from cdktf_cdktf_provider_azurerm.data_azurerm_client_config import DataAzurermClientConfig
 from cdktf_cdktf_provider_azurerm.data_azurerm_resources import DataAzurermResources
 from cdktf_cdktf_provider_azurerm.key_vault import KeyVault
@@ -141,7 +141,9 @@ def allow_secret_map(identity: Identity, secrets: Mapping[str, str]) -> None:
     )
     vault = '${regex("^https://([^.]+)", each.key)[0]}'
     vaults = DataAzurermResources(identity, "vaults-of-map", type="Microsoft.KeyVault/vaults", name=vault)
-    vaults.add_override("for_each", to_token(f"toset(nonsensitive({urls}))"))
+    # A direct reference to a secret would defer the lookup to the apply whenever a tag of that secret changes.
+    keys = TerraformLocal(identity, "secret-urls", to_token(f"toset(nonsensitive({urls}))"))
+    vaults.add_override("for_each", keys.as_string)
     found = f"data.{vaults.terraform_resource_type}.{vaults.friendly_unique_id}"
     secret_ids = to_token(
         f'{{for url, vault in {found} : url => "${{vault.resources[0].id}}/secrets/${{basename(url)}}" '

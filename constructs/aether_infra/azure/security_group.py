@@ -19,6 +19,10 @@ from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.terraform.arguments import is_unknown
 
 LOWEST_PRIORITY: Final = 4096
+MAX_SOURCE_RANGES: Final = 6000
+"""A hard limit of each security group. Source:
+https://learn.microsoft.com/en-us/azure/azure-resource-manager/management/azure-subscription-service-limits
+(as of 2026-12)."""
 
 
 class SecurityGroup(Construct):
@@ -39,6 +43,7 @@ class SecurityGroup(Construct):
         self.resource_group = resource_group
         self.group = NetworkSecurityGroup(self, "Resource", name=name, **placement(resource_group))
         self.rules: list[ITerraformDependable] = []
+        self._source_ranges = 0
         self._guard = PriorityGuard(self.group, self.group)
         self._add_rule("all-else", LOWEST_PRIORITY, access="Deny", source_address_prefix="*")
 
@@ -75,6 +80,12 @@ class SecurityGroup(Construct):
         if cidrs and ANYWHERE in (cidrs := collapse_cidrs(cidrs)):
             service_tag = "Internet"
             cidrs = []
+        self._source_ranges += len(cidrs)
+        if self._source_ranges > MAX_SOURCE_RANGES:
+            raise ValueError(
+                f"{self.node.path}: with the rule for {source}, it has {self._source_ranges} CIDR ranges, but Azure "
+                f"allows {MAX_SOURCE_RANGES}: pass fewer, larger ranges"
+            )
         if scope is None:
             self._remove_movable(f"from-{source}")
         rule = self._add_rule(

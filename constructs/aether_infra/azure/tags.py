@@ -9,7 +9,8 @@ from typing import Final
 from cdktf import TerraformResource
 from constructs import Construct
 
-from aether_infra.terraform.unknown_maps import map_argument, matches, split_map
+from aether_infra.terraform.tags import merge_tags
+from aether_infra.terraform.unknown_maps import matches, split_map
 
 PLAIN_NAME: Final = r"[A-Za-z][\w.-]*"
 MAX_TAGS: Final = 15
@@ -24,23 +25,24 @@ def add_tags(scope: Construct, tags: Mapping[str, str]) -> None:
     for construct in scope.node.find_all():
         if not isinstance(construct, TerraformResource) or not hasattr(type(construct), "tags_input"):
             continue
-        all_tags = {**tags, **(construct.tags_input or {})}  # type: ignore[attr-defined]
+        own = construct.tags_input or {}  # type: ignore[attr-defined]
+        added = {name: value for name, value in tags.items() if name not in own}
         if construct.terraform_resource_type.startswith(("azurerm_dns_", "azurerm_key_vault_secret")):
-            all_tags = _restrict(all_tags)
-        construct.tags = map_argument(all_tags)  # type: ignore[attr-defined]
+            added = _restrict(added, max(0, MAX_TAGS - len(own)))
+        construct.tags = merge_tags(added, own)  # type: ignore[attr-defined]
         if hasattr(type(construct), "default_node_pool"):
             pool = construct.default_node_pool  # type: ignore[attr-defined]
-            pool.tags = map_argument({**tags, **(pool.tags_input or {})})
+            pool.tags = merge_tags(tags, pool.tags_input or {})
 
 
-def _restrict(tags: Mapping[str, str]) -> dict[str, str]:
-    """Keep the first `MAX_TAGS` tags whose names DNS zones, DNS records and secrets accept."""
+def _restrict(tags: Mapping[str, str], room: int) -> dict[str, str]:
+    """Keep the first `room` tags whose names DNS zones, DNS records and secrets accept."""
     known, unknown = split_map(tags)
-    names = [name for name in known if re.fullmatch(PLAIN_NAME, name, re.ASCII)][:MAX_TAGS]
+    names = [name for name in known if re.fullmatch(PLAIN_NAME, name, re.ASCII)][:room]
     kept = {name: known[name] for name in names}
     if unknown:
         plain = unknown.where(matches("k", PLAIN_NAME))
-        kept |= plain.where(f"index(keys({plain.expression}), k) < {MAX_TAGS - len(kept)}").as_dict()
+        kept |= plain.where(f"index(keys({plain.expression}), k) < {room - len(kept)}").as_dict()
     return kept
 
 

@@ -9,6 +9,7 @@ from cdktf_cdktf_provider_digitalocean.data_digitalocean_vpc import DataDigitalo
 from cdktf_cdktf_provider_digitalocean.vpc import Vpc
 from constructs import Construct
 
+from aether_infra.cluster.names import contains_token
 from aether_infra.config.keys import check_of
 from aether_infra.digitalocean.config import DEFAULTS, DigitaloceanConfig
 from aether_infra.digitalocean.ranges import claim_range, free_range
@@ -116,7 +117,8 @@ class ExistingNetwork(Component):
                 ]
             ),
         )
-        self.network_id = self.vpc.id
+        # The postcondition defers the lookup to the apply whenever the resource behind a reference changes.
+        self.network_id = vpc_id if contains_token(vpc_id) else self.vpc.id
         self.cidr = self.ip_range = self.vpc.ip_range
 
 

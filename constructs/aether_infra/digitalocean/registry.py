@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final, Unpack
 
-from cdktf import Fn
+from cdktf import Fn, Op, Token
 from cdktf_cdktf_provider_digitalocean.container_registry import ContainerRegistry
 from cdktf_cdktf_provider_digitalocean.container_registry_docker_credentials import (
     ContainerRegistryDockerCredentials,
@@ -18,6 +18,7 @@ from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.signature import validated
 
 HOST: Final = "registry.digitalocean.com"
+DAY_SECONDS: Final = 24 * 60 * 60
 REGIONS: Final = ("ams3", "fra1", "nyc3", "sfo3", "sgp1")
 """Regions that offer Container Registry. Source:
 https://docs.digitalocean.com/reference/api/digitalocean/#tag/Container-Registry (as of 2026-11).
@@ -88,7 +89,9 @@ class Registry(Component):
             "registry-credentials",
             registry_name=self.registry.name if self.registry else self.name,
             write=False,
-            expiry_seconds=days * 24 * 60 * 60,
+            expiry_seconds=Token.as_number(Op.mul(days, DAY_SECONDS))
+            if Token.is_unresolved(days)
+            else days * DAY_SECONDS,
         )
         config = Fn.base64encode(credentials.docker_credentials)
         return f'echo {config} | base64 -d >"$REGISTRY_AUTH_FILE"'

@@ -19,7 +19,6 @@ from aether_infra.digitalocean.tags import add_tags
 from aether_infra.terraform.manager_construct import ManagerArguments
 from aether_infra.terraform.pinning import pin_account
 from aether_infra.terraform.stack import InfrastructureStack
-from aether_infra.terraform.strings import escape_template
 
 
 class DigitaloceanStack(InfrastructureStack[DigitaloceanConfig]):
@@ -135,7 +134,7 @@ class DigitaloceanStack(InfrastructureStack[DigitaloceanConfig]):
             self,
             "alerts",
             name=self.cluster.name,
-            emails=[escape_template(email) for email in self.section.alert_emails],
+            emails=self.section.alert_emails,
             access=self.nodes.access,
             droplet_tag=self.nodes.tag if isinstance(self.nodes, constructs.VmCluster) else None,
             url=url if is_reachable else None,

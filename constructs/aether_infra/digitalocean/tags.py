@@ -10,6 +10,7 @@ from constructs import Construct
 
 from aether_infra.cluster.tags import CLUSTER, MANAGER
 from aether_infra.digitalocean.arguments import change_argument
+from aether_infra.terraform.arguments import is_unknown
 from aether_infra.terraform.strings import to_expression, to_token
 from aether_infra.terraform.unknown_maps import split_map
 
@@ -38,6 +39,9 @@ def add_tags(scope: Construct, tags: Mapping[str, str]) -> None:
 
 def _merge(own: Sequence[str] | None, tags: Mapping[str, str]) -> list[str]:
     """Merge new tags into a resource's own."""
+    if is_unknown(own):
+        both = f"distinct(concat(tolist({to_expression(own)}), {to_expression(_merge((), tags))}))"
+        return Token.as_list(Token.as_any(to_token(both)))
     # The cluster tag selects nodes in firewall rules, so the manager must not have it.
     manager = any(tag.startswith(f"{MANAGER}:") for tag in own or ())
     known, unknown = split_map(tags)

@@ -18,6 +18,8 @@ from aether_infra.gcp.registry import is_shared
 MAX_NAME_LENGTH: Final = 63
 """Source: https://cloud.google.com/compute/docs/reference/rest/v1/firewalls (as of 2026-12)."""
 DIGEST_LENGTH: Final = 6
+MAX_SOURCE_RANGES: Final = 5000
+"""A hard limit of each rule. Source: https://cloud.google.com/firewall/docs/quotas (as of 2026-12)."""
 
 
 class NodeAccess(Construct):
@@ -90,6 +92,11 @@ class NodeAccess(Construct):
             udp: UDP ports.
             target: service account of the target VMs. Default: that of the nodes.
         """
+        if cidrs and len(cidrs) > MAX_SOURCE_RANGES:
+            raise ValueError(
+                f"{self.node.path}: the firewall rule for {source} has {len(cidrs)} CIDR ranges, but Google Cloud "
+                f"allows {MAX_SOURCE_RANGES}: pass fewer, larger ranges"
+            )
         ports = {"tcp": tcp, "udp": udp}
         rule = self.add_rule(
             self,

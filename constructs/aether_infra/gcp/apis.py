@@ -34,6 +34,8 @@ def enable_apis(scope: Construct) -> None:
     """
     for (api, provider), resources in _find_users(scope).items():
         id_ = f"{api}-api-{provider.alias}" if provider else f"{api}-api"
+        if scope.node.try_find_child(id_):  # the app has a construct with this id
+            id_ = f"aether-{id_}"
         ProjectService(
             scope, id_, service=f"{api}.googleapis.com", disable_on_destroy=False, provider=provider
         ).override_logical_id(id_)

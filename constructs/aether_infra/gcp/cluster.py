@@ -126,8 +126,10 @@ class GoogleCluster(CloudCluster):
 
     def _pin_account(self) -> None:
         # A resource keeps its project if the provider's changes, and google_client_config stores an access token.
-        project = shared_data_source(self, "aether-google-project", DataGoogleProject)
-        pin_account(self, "Google Cloud project", project.project_id)
+        pin_account(self, "Google Cloud project", self._look_up_project().project_id)
+
+    def _look_up_project(self) -> DataGoogleProject:
+        return shared_data_source(self, "aether-google-project", DataGoogleProject)
 
     def _finish(self, *parts: object, network: object = None) -> None:
         """Also reserve the load balancer for this cluster."""

@@ -8,15 +8,15 @@ from datetime import datetime, timedelta
 from typing import Any, Final, Unpack
 
 from attrs import frozen
-from cdktf import ITerraformDependable, TerraformIterator, TerraformResourceLifecycle, Token
+from cdktf import Fn, ITerraformDependable, TerraformIterator, TerraformResourceLifecycle, Token
 from cdktf_cdktf_provider_google.container_cluster import (
     ContainerCluster,
     ContainerClusterMaintenancePolicyRecurringWindow,
     ContainerClusterMasterAuthorizedNetworksConfigCidrBlocks,
 )
-from cdktf_cdktf_provider_google.data_google_project import DataGoogleProject
 from constructs import Construct
 
+from aether_infra.cluster.names import contains_token
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
 from aether_infra.gcp.access import NodeAccess
 from aether_infra.gcp.cluster import GoogleCluster, find_load_balancer_problems, internal_network
@@ -24,6 +24,7 @@ from aether_infra.gcp.config import (
     DEFAULT_MACHINE_TYPE,
     DEFAULT_SYSTEM_MACHINE_TYPE,
     DEFAULTS,
+    MAX_AUTHORIZED_NETWORKS,
     GcpConfig,
     GkeMaintenance,
     ReleaseChannel,
@@ -168,6 +169,8 @@ class GkeCluster(GoogleCluster):
         ]
         if isinstance(load_balancer, LoadBalancer):
             self._idle_timeout_seconds = load_balancer.idle_timeout_seconds
+        if len(authorized_cidrs) > MAX_AUTHORIZED_NETWORKS:
+            problems.append(f"authorized_cidrs must have at most {MAX_AUTHORIZED_NETWORKS} items")
         super().__init__(scope, id_, image, secrets=secrets, problems=problems, **shared)
         self._claim_cluster_name()
         self._record_exposure(public=public, allowed_cidrs=allowed_cidrs, authorized_cidrs=authorized_cidrs)
@@ -236,6 +239,7 @@ class GkeCluster(GoogleCluster):
     ) -> ContainerCluster:
         network = self.network
         zones = vms.zones or ()
+        channel = Fn.upper(release_channel) if contains_token(release_channel) else release_channel.upper()
         if master_cidr:
             self.claim_name("control plane range", master_cidr, network, argument="master_cidr")
         gke_cluster = ContainerCluster(
@@ -254,7 +258,7 @@ class GkeCluster(GoogleCluster):
                 "services_secondary_range_name": network.service_range,
             },
             workload_identity_config={"workload_pool": f"{project_of(self, self.registry)}.svc.id.goog"},
-            release_channel={"channel": release_channel.upper()},
+            release_channel={"channel": channel},
             min_master_version=kubernetes_version,
             maintenance_policy={"recurring_window": _weekly_window(maintenance)},
             secret_manager_config={"enabled": True} if has_secrets else None,
@@ -299,9 +303,7 @@ class GkeCluster(GoogleCluster):
 
         Source: https://cloud.google.com/kubernetes-engine/docs/how-to/workload-identity (as of 2026-11).
         """
-        project: Any = self.node.try_find_child("project") or DataGoogleProject(
-            self, "project", project_id=project_of(self, self.registry)
-        )
+        project = self._look_up_project()
         # Reading it from the cluster adds a dependency: the identity pool exists only once a cluster does.
         pool = self.gke_cluster.get_string_attribute("workload_identity_config[0].workload_pool")
         return (

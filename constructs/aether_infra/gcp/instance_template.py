@@ -110,6 +110,7 @@ def add_instance_template(
         if supports_shielded_vm(machine_type)
         else None,
         metadata={**METADATA, "user-data": escape_template(cloud_config(machine))},
-        lifecycle=TerraformResourceLifecycle(create_before_destroy=True),
+        # Otherwise, a label on the registry alone would replace the template, and so every VM.
+        lifecycle=TerraformResourceLifecycle(create_before_destroy=True, ignore_changes=["disk[0].labels"]),
         labels=dict(labels),
     )

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Unpack
+from typing import Final, Unpack
 
-from cdktf import TerraformDataSource, TerraformElement, TerraformStack, Token
+from cdktf import Annotations, TerraformDataSource, TerraformElement, TerraformStack, Token
 from constructs import Construct
 
 from aether_infra.oracle.bindings.data_oci_identity_availability_domains import (
@@ -17,9 +17,17 @@ from aether_infra.oracle.bindings.identity_dynamic_group import IdentityDynamicG
 from aether_infra.oracle.bindings.identity_policy import IdentityPolicy
 from aether_infra.oracle.bindings.provider import OciProvider
 from aether_infra.oracle.config import DEFAULTS
+from aether_infra.oracle.home_region import add_home_provider
 from aether_infra.terraform.component import Component, MetaArguments, provider_of
 from aether_infra.terraform.pinning import pin_protected_value
 from aether_infra.terraform.signature import validated
+from aether_infra.terraform.strings import to_expression, to_token
+
+STATEMENTS_QUOTA: Final = 50
+"""The default service limit for the statements of one policy."""
+MAX_STATEMENTS: Final = 500
+"""A hard limit for all policies from the root to any compartment. Source:
+https://docs.oracle.com/iaas/Content/Identity/policymgmt/policy-limits-compartment-hierarchy.htm (as of 2026-12)."""
 
 
 class Compartment(Component):
@@ -68,10 +76,9 @@ class Compartment(Component):
         stack = TerraformStack.of(scope)
         provider = provider_of(scope) or provider_of(self)
         if (stack, provider) not in self._homes:
-            taken = sum(str(each.alias).startswith("home") for each in stack.all_providers())
-            settings = {**getattr(provider, "tf_arguments", {}), "region": self._home_region}
-            alias = f"home-{taken + 1}" if taken else "home"
-            self._homes[stack, provider] = OciProvider(scope, "home", alias=alias, **settings)
+            self._homes[stack, provider] = add_home_provider(
+                scope, provider, home_region=self._home_region, region=self.region
+            )
         return self._homes[stack, provider]
 
     def availability_domains(self, count: int) -> list[str]:
@@ -132,6 +139,7 @@ class Compartment(Component):
         """
         if not statements:
             return []
+        check_policy_size(scope, statements)
         policy = IdentityPolicy(
             scope,
             id_,
@@ -142,6 +150,19 @@ class Compartment(Component):
             provider=self._find_home(scope),
         )
         return [policy]
+
+
+def check_policy_size(scope: Construct, statements: Sequence[str]) -> None:
+    """Warn of a policy that exceeds the default service limit, and reject one that no tenancy can hold."""
+    size = f"needs a policy with {len(statements)} statements, one of them for each secret"
+    if len(statements) > MAX_STATEMENTS:
+        raise ValueError(
+            f"{scope.node.path} {size}, but Oracle Cloud allows {MAX_STATEMENTS}: pass fewer secrets"
+        )
+    if len(statements) > STATEMENTS_QUOTA:
+        Annotations.of(scope).add_warning(
+            f"{size}, but the default limit is {STATEMENTS_QUOTA}: request an increase, or pass fewer secrets"
+        )
 
 
 def allow(subject: str, permission: str, compartment_id: str = "", conditions: Iterable[str] = ()) -> str:
@@ -172,6 +193,13 @@ def allow_secrets(subject: str, secret_ids: Iterable[str], conditions: Sequence[
         allow(subject, "read secret-bundles", conditions=[*conditions, f"target.secret.id = '{secret_id}'"])
         for secret_id in secret_ids
     ]
+
+
+def any_secret(secret_ids: str, *, fallback_id: str) -> str:
+    """Build a condition from an expression for a list of secrets. Oracle rejects an empty one, hence `fallback_id`."""
+    ids = f"concat([{to_expression(fallback_id)}], {secret_ids})"
+    options = to_token(f"""join(", ", formatlist("target.secret.id = '%s'", {ids}))""")
+    return f"ANY {{{options}}}"
 
 
 def allow_certificate(certificate_id: str | None, compartment_id: str) -> list[str]:

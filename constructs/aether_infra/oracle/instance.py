@@ -9,6 +9,7 @@ from constructs import Construct
 
 from aether_infra.cluster.api_keys import insert_key_list
 from aether_infra.cluster.machine import Machine, cloud_config
+from aether_infra.cluster.names import contains_token
 from aether_infra.cluster.scripts import read_script, strip_comments
 from aether_infra.oracle.bindings.core_volume import CoreVolume
 from aether_infra.oracle.bindings.data_oci_core_images import DataOciCoreImages
@@ -66,13 +67,24 @@ def find_machine_image(scope: Construct, compartment: Compartment, shape: str) -
 def machine_settings(image: str, secrets_script: str) -> dict[str, Any]:
     """The fields of `Machine` that all instances share. `secrets_script` can use the functions in `instance.sh`."""
     functions = strip_comments(read_scripts("install-cli.sh", "instance.sh"))
+    login = _log_in_command(image)
     return {
         "image": image,
         "engine": "podman",
         "packages": ("podman",),
-        "login_script": f"{functions}log_in {image.partition('/')[0]}" if needs_login(image) else "",
+        "login_script": login and f"{functions}{login}",
         "secrets_script": f"{functions}{secrets_script}",
     }
+
+
+def _log_in_command(image: str) -> str:
+    """The command that logs in to an image's registry if that is Oracle's. For a reference, the instance decides."""
+    host = image.partition("/")[0]
+    if needs_login(image):
+        return f"log_in {host}"
+    if contains_token(host):
+        return f'host={host}\nhost=${{host%%/*}}\ncase $host in *.ocir.io | ocir.*.oci.oracle*) log_in "$host" ;; esac'
+    return ""
 
 
 def user_data(machine: Machine) -> str:

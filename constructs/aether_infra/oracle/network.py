@@ -28,7 +28,7 @@ from aether_infra.oracle.bindings.data_oci_core_vcn import DataOciCoreVcn
 from aether_infra.oracle.compartment import Compartment
 from aether_infra.oracle.config import DEFAULTS, OracleConfig
 from aether_infra.oracle.logs import Logs
-from aether_infra.terraform.arguments import check_argument
+from aether_infra.terraform.arguments import check_argument, is_unknown
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.pinning import pin_value
 from aether_infra.terraform.protection import add_protection
@@ -187,6 +187,10 @@ class ExistingNetwork(Component):
         subnet_ids: Mapping[str, str],
         **meta: Unpack[MetaArguments],
     ) -> None:
+        if is_unknown(subnet_ids):
+            raise ValueError(
+                'the keys of subnet_ids must be known at synthesis: pass {"nodes": Fn.lookup(subnets, "nodes"), …}'
+            )
         super().__init__(scope, id_, **meta)
         self.vcn = DataOciCoreVcn(self, "Resource", vcn_id=vcn_id)
         self.network_id = vcn_id

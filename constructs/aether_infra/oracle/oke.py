@@ -31,6 +31,7 @@ from aether_infra.oracle.compartment import (
     allow,
     allow_secrets,
     allow_volume_key,
+    any_secret,
     pin_volume_key,
 )
 from aether_infra.oracle.config import DEFAULTS, OracleConfig
@@ -43,13 +44,14 @@ from aether_infra.oracle.protection import pin_attachment_type
 from aether_infra.oracle.registry import Registry
 from aether_infra.oracle.security_group import SecurityGroup
 from aether_infra.terraform.addresses import Port, find_internal_port
-from aether_infra.terraform.arguments import find_item_problems, to_operand
+from aether_infra.terraform.arguments import find_item_problems, is_unknown, to_operand
 from aether_infra.terraform.cloud_cluster import find_cidr_problems
 from aether_infra.terraform.cluster_construct import ClusterArguments, ClusterConstruct, ComputeType
 from aether_infra.terraform.pinning import pin_address_type
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.roles import assign_role
 from aether_infra.terraform.signature import validated
+from aether_infra.terraform.strings import escape_template, to_expression
 
 SYSTEM_VM: Final = {"shape": "VM.Standard.E5.Flex", "ocpus": 1, "memory_gib": 8}
 KUBERNETES_API: Final = 6443
@@ -190,8 +192,18 @@ class OkeCluster(OracleCluster):
         nodes = self._pod_conditions(namespace, SERVICE_ACCOUNT)
         self._node_group = self.groups["nodes"]
         self._principal = ("any-user", nodes)
-        self._add_addons(specs, allow_secrets("any-user", readable_secret_ids, nodes))
+        self._add_addons(specs, self._allow_secrets(readable_secret_ids))
         self._finish(compartment, host_name, logs, self.registry, network=self.network)
+
+    def _allow_secrets(self, secret_ids: Sequence[str]) -> list[str]:
+        """Build the statements that let the nodes read secrets."""
+        subject, conditions = self._principal
+        if not is_unknown(secret_ids):
+            return allow_secrets(subject, secret_ids, conditions)
+        listed = any_secret(
+            to_expression(secret_ids), fallback_id=self.oke_cluster.id
+        )  # which matches no secret
+        return [allow(subject, "read secret-bundles", conditions=[*conditions, listed])]
 
     def _expose(
         self,
@@ -262,7 +274,7 @@ class OkeCluster(OracleCluster):
             "availability_domains": compartment.availability_domains(zones),
             "image_repositories": [registry.url, *([other_repository[0]] if other_repository else [])],
             "kms_key_id": kms_key_id,
-            "ssh_public_key": ssh_public_key,
+            "ssh_public_key": ssh_public_key and escape_template(ssh_public_key),
             "protect": self.protect,
             "dependencies": [
                 *compartment.add_policy(

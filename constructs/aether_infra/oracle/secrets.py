@@ -12,9 +12,8 @@ from aether_infra.cluster.secrets_script import secrets_script
 from aether_infra.oracle.bindings.kms_key import KmsKey
 from aether_infra.oracle.bindings.kms_vault import KmsVault
 from aether_infra.oracle.bindings.vault_secret import VaultSecret, VaultSecretSecretContent
-from aether_infra.oracle.compartment import Compartment, allow, allow_secrets, sort_ids
+from aether_infra.oracle.compartment import Compartment, allow, allow_secrets, any_secret, sort_ids
 from aether_infra.terraform.builtin import DataResource
-from aether_infra.terraform.strings import to_expression, to_token
 from aether_infra.terraform.unknown_maps import split_map
 from aether_infra.terraform.user_data import read_unknown_secrets
 
@@ -117,8 +116,6 @@ class NodeSecrets(Construct):
         generated = [*self.keys, *filter(None, (self.client_key, self.supervisor))]
         statements = allow_secrets(who, sort_ids([*self.given.values(), *(each.id for each in generated)]))
         if self._unknown:
-            # A generated secret keeps the list from being empty, which Oracle rejects.
-            ids = f"concat([{to_expression(self.keys[0].id)}], {self._unknown.each('v')})"
-            options = to_token(f"""join(", ", formatlist("target.secret.id = '%s'", {ids}))""")
-            statements.append(f"{allow(who, 'read secret-bundles')} where ANY {{{options}}}")
+            condition = any_secret(self._unknown.each("v"), fallback_id=self.keys[0].id)
+            statements.append(f"{allow(who, 'read secret-bundles')} where {condition}")
         return statements

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any, Final, Literal, TypeAlias
 
-from cdktf import ITerraformIterator, TerraformIterator, TerraformResourceLifecycle, Token
+from cdktf import Annotations, ITerraformIterator, TerraformIterator, TerraformResourceLifecycle, Token
 from constructs import Construct
 
 from aether_infra.cluster.networks import ANYWHERE
@@ -21,6 +21,9 @@ from aether_infra.terraform.replacement import defer_deletion
 Ports: TypeAlias = int | tuple[int, int] | None
 PROTOCOLS: Final = {"all": "all", "icmp": "1", "tcp": "6", "udp": "17"}
 """Maps protocol names to IANA numbers."""
+RULES_QUOTA: Final = 120
+"""The default service limit for the rules of a group, which Oracle raises on request. Source:
+https://www.ateam-oracle.com/oracle-ai-databaseaws-and-custom-nsg (as of 2026-12)."""
 
 
 class SecurityGroup(Construct):
@@ -143,3 +146,8 @@ class SecurityGroup(Construct):
             **options,
         )
         self.rules.append(rule)
+        if len(self.rules) == RULES_QUOTA + 1:
+            Annotations.of(self).add_warning(
+                f"has more rules than the default limit of {RULES_QUOTA}, because each CIDR range needs one for each "
+                "port: request an increase, or pass fewer, larger ranges"
+            )

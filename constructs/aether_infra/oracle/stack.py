@@ -17,7 +17,6 @@ from aether_infra.oracle.tags import add_tags
 from aether_infra.terraform.manager_construct import ManagerArguments
 from aether_infra.terraform.pinning import pin_network
 from aether_infra.terraform.stack import InfrastructureStack
-from aether_infra.terraform.strings import escape_template
 
 
 class OracleStack(InfrastructureStack[OracleConfig]):
@@ -112,7 +111,7 @@ class OracleStack(InfrastructureStack[OracleConfig]):
         if section.in_kubernetes:
             add_cluster = partial(
                 constructs.OkeCluster,
-                ssh_public_key=section.ssh_public_key and escape_template(section.ssh_public_key),
+                ssh_public_key=section.ssh_public_key,
                 namespace=self.config.kubernetes.namespace,
                 endpoint_public=section.endpoint_public,
                 https=section.tls_secret is not None,

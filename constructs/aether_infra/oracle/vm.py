@@ -22,7 +22,13 @@ from aether_infra.oracle.bindings.core_instance_configuration import CoreInstanc
 from aether_infra.oracle.bindings.core_instance_pool import CoreInstancePool
 from aether_infra.oracle.bindings.core_volume import CoreVolume
 from aether_infra.oracle.cluster import OracleCluster
-from aether_infra.oracle.compartment import Compartment, allow_certificate, allow_volume_key, pin_volume_key
+from aether_infra.oracle.compartment import (
+    Compartment,
+    allow_certificate,
+    allow_volume_key,
+    check_policy_size,
+    pin_volume_key,
+)
 from aether_infra.oracle.config import DEFAULTS, OracleConfig
 from aether_infra.oracle.dns import Domain
 from aether_infra.oracle.instance import (
@@ -70,7 +76,7 @@ MIN_COOLDOWN_SECONDS: Final = 300
 """Source: https://registry.terraform.io/providers/oracle/oci/8.28.0/docs/resources/autoscaling_auto_scaling_configuration
 (as of 2026-11)."""
 NAME_SCRIPT: Final = """\
-name=$(curl -sf -H 'Authorization: Bearer Oracle' http://169.254.169.254/opc/v2/instance/displayName)"""
+name=$(curl -sSf -m 10 -H 'Authorization: Bearer Oracle' http://169.254.169.254/opc/v2/instance/displayName)"""
 CREATION_ONLY: Final = (
     "fault_domain",
     "is_pv_encryption_in_transit_enabled",
@@ -303,6 +309,7 @@ class VmCluster(OracleCluster, VmClusterConstruct[CoreInstance, CoreInstancePool
             *allow_volume_key(self.kms_key_id),
             *allow_certificate(certificate_id, self.compartment.compartment_id),
         ]
+        check_policy_size(self, statements)
         configured = f"local.{TerraformLocal(self, 'policy-statements', statements).friendly_unique_id}"
         digest = f"${{nonsensitive(sensitive(sha256(jsonencode({configured}))))}}"
         self._policy_digest = TerraformLocal(self, "policy-digest", digest)

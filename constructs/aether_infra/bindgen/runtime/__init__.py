@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import wraps
-from typing import Any, ClassVar, Concatenate, ParamSpec, TypeVar, cast
+from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, ParamSpec, TypeVar, cast
 
 import cdktf
 import jsii
@@ -177,6 +177,15 @@ class _Declared(Schema):
     _JSON: ClassVar = Json()
     _HCL: ClassVar = Hcl()
     _arguments: dict[str, Any]
+
+    if not TYPE_CHECKING:  # type checkers would accept every attribute
+
+        def __getattr__(self, name: str) -> Any:
+            """Offer the value of each argument as `<name>_input`, as cdktf's bindings do. Aspects rely on that."""
+            argument = getattr(type(self), name.removesuffix("_input"), None)
+            if name.endswith("_input") and isinstance(argument, Attribute) and argument.is_configurable:
+                return self._arguments.get(argument.python_name)
+            return object.__getattribute__(self, name)
 
     def tf_read(self, attribute: Attribute[Any, Any]) -> Any:
         """Return a reference to an attribute. Reading the attribute calls this method."""
