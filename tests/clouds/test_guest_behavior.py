@@ -235,3 +235,14 @@ def test_oracle_s_adjustable_limits_are_warnings() -> None:
     warnings = read_warnings(stack)
     assert "the default limit is 50" in warnings
     assert "the default limit of 120" in warnings
+
+
+@pytest.mark.parametrize("certificate_name", [None, "bought"])
+def test_a_domain_in_another_digitalocean_account_needs_a_certificate(certificate_name: str | None) -> None:
+    stack = new_stack("digitalocean")
+    stack.aliased.token = stack.add_variable("token").string_value
+    domain = digitalocean.Domain(stack, "domain", name="shop.example.com", provider=stack.aliased)
+    stack.add_cluster("orders", host_name=domain, certificate_name=certificate_name)
+    [record] = resources(render(stack), "digitalocean_record")
+    assert record["provider"] == "digitalocean.other"
+    assert ("must be in the same account" in read_warnings(stack)) is not bool(certificate_name)

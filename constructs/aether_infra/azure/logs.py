@@ -70,6 +70,8 @@ class Logs(Component):
         workspace_id: ID of the workspace.
     """
 
+    _ANY_PROVIDER = True
+
     @validated(extends=Component)
     def __init__(
         self,

@@ -22,6 +22,7 @@ from aether_infra.azure.resource_group import AnyResourceGroup, id_part, id_pref
 from aether_infra.config.keys import check_of
 from aether_infra.terraform.arguments import check_argument
 from aether_infra.terraform.component import Component, MetaArguments
+from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.pinning import pin_value
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.signature import validated
@@ -72,7 +73,7 @@ class Network(Component):
     ) -> None:
         check_argument("cidr", cidr, check_of(AzureConfig, "vpc_cidr"))
         super().__init__(scope, id_, **meta)
-        name = name or id_
+        name = name or original_node(self).id
         place = placement(resource_group)
         self.claim_name("virtual network", name, resource_group)
         self.cidr = cidr

@@ -33,6 +33,8 @@ class Registry(Component):
         url: where to push images: `<name>.azurecr.io/<repository>`.
     """
 
+    _ANY_PROVIDER = True
+
     @validated(extends=Component)
     def __init__(
         self,

@@ -74,6 +74,10 @@ class Domain(DomainConstruct):
         found = f"[for name in {expression} : name if contains({zones.fqn}.domains[*].name, name)]"
         return TerraformLocal(self, "nearest-zone", f"${{{found}[0]}}").as_string
 
+    def _serves_any_provider(self, user: Construct) -> bool:
+        """A Let's Encrypt certificate must be in the account of both its domain and its load balancer."""
+        return super()._serves_any_provider(user) and not self.node.try_find_child("certificate")
+
     def add_certificate(self, *, scope: Construct | None = None) -> str:
         """Create a Let's Encrypt certificate, which DigitalOcean renews, and return its name.
 

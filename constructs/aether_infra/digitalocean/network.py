@@ -15,6 +15,7 @@ from aether_infra.digitalocean.config import DEFAULTS, DigitaloceanConfig
 from aether_infra.digitalocean.ranges import claim_range, free_range
 from aether_infra.terraform.arguments import check_argument, to_operand
 from aether_infra.terraform.component import Component, MetaArguments
+from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.signature import validated
 
@@ -59,7 +60,7 @@ class Network(Component):
         self.region = region
         self._is_range_given = cidr is not None
         self.cidr = cidr = cidr or free_range(self, DEFAULTS.vpc_cidr)
-        name = name or self.node.path.replace("/", "-")
+        name = name or original_node(self).path.replace("/", "-")
         self.claim_name("VPC", name)
         claim_range(self, "cidr", cidr)
         self.vpc = Vpc(

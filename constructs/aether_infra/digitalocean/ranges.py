@@ -15,6 +15,7 @@ from constructs import Construct, IConstruct
 
 from aether_infra.cluster.names import contains_token
 from aether_infra.terraform.component import provider_of
+from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.tree import once_per_construct
 
 SPARE: Final = tuple(IPv4Network("10.160.0.0/11").subnets(new_prefix=16))
@@ -43,7 +44,7 @@ def claim_range(scope: Construct, argument: str, cidr: str) -> None:
 def free_range(scope: Construct, default: str) -> str:
     """Return the default range if the app does not use it yet, or a spare one chosen by the construct's path."""
     wanted = IPv4Network(default)
-    start = zlib.crc32(scope.node.path.encode()) % len(SPARE)
+    start = zlib.crc32(original_node(scope).path.encode()) % len(SPARE)
     spare = [next(each.subnets(new_prefix=wanted.prefixlen)) for each in (*SPARE[start:], *SPARE[:start])]
     taken = [network for _, network in _claims(scope.node.root)]
     return str(next((each for each in (wanted, *spare) if not any(map(each.overlaps, taken))), wanted))

@@ -69,6 +69,11 @@ class Domain(DomainConstruct):
         )
         add_protection(self.zone, protect=protect)
 
+    def _serves_any_provider(self, user: Construct) -> bool:
+        """A record in another stack names the zone's project."""
+        del user
+        return True
+
     def point_to(self, address: str, *, scope: Construct | None = None) -> None:
         """Create the A record.
 

@@ -10,6 +10,7 @@ from cdktf_cdktf_provider_google.data_google_project import DataGoogleProject
 from cdktf_cdktf_provider_google.kms_crypto_key_iam_member import KmsCryptoKeyIamMember
 from constructs import Construct
 
+from aether_infra.terraform.arguments import find_references, reject
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.signature import validated
 
@@ -50,6 +51,7 @@ class KmsKeyAccess(Component):
         dependencies: Sequence[ITerraformDependable] = (),
         **meta: Unpack[MetaArguments],
     ) -> None:
+        reject(find_references(apis=apis))
         super().__init__(scope, id_, **meta)
         number = DataGoogleProject(self, "project", project_id=project).number
         members = [

@@ -8,7 +8,7 @@ from datetime import datetime, timedelta
 from typing import Any, Final, Unpack
 
 from attrs import frozen
-from cdktf import Fn, ITerraformDependable, TerraformIterator, TerraformResourceLifecycle, Token
+from cdktf import Fn, ITerraformDependable, TerraformResourceLifecycle, Token
 from cdktf_cdktf_provider_google.container_cluster import (
     ContainerCluster,
     ContainerClusterMaintenancePolicyRecurringWindow,
@@ -38,7 +38,7 @@ from aether_infra.gcp.secrets import allow_secrets
 from aether_infra.kubernetes.managed import PoolSpec, plan_node_pools
 from aether_infra.kubernetes.names import SERVICE_ACCOUNT
 from aether_infra.terraform.addresses import are_private
-from aether_infra.terraform.arguments import check_items, one_per_zone
+from aether_infra.terraform.arguments import check_items, find_references, iterate_list, one_per_zone
 from aether_infra.terraform.cloud_cluster import find_cidr_problems
 from aether_infra.terraform.cluster_construct import ClusterArguments, ClusterConstruct, ComputeType
 from aether_infra.terraform.protection import add_protection
@@ -166,6 +166,7 @@ class GkeCluster(GoogleCluster):
             *find_cidr_problems(allowed_cidrs=allowed_cidrs, authorized_cidrs=authorized_cidrs),
             *find_load_balancer_problems(load_balancer, network, allowed_cidrs, public=public),
             *_find_network_problems(network),
+            *find_references(system_nodes=system_nodes),
         ]
         if isinstance(load_balancer, LoadBalancer):
             self._idle_timeout_seconds = load_balancer.idle_timeout_seconds
@@ -329,7 +330,7 @@ class GkeCluster(GoogleCluster):
             for cidr in authorized_cidrs
         ]
         if Token.is_unresolved(list(authorized_cidrs)):
-            cidrs = TerraformIterator.from_list(list(authorized_cidrs))
+            cidrs = iterate_list(authorized_cidrs)
             blocks = cidrs.dynamic({"cidr_block": cidrs.value})
         return {
             "private_cluster_config": {

@@ -22,6 +22,7 @@ from aether_infra.config.keys import check_of
 from aether_infra.gcp.config import DEFAULTS, GcpConfig
 from aether_infra.terraform.arguments import check_argument, find_key_problems, reject
 from aether_infra.terraform.component import Component, MetaArguments
+from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.signature import validated
 
@@ -54,6 +55,8 @@ class Network(Component):
         ValueError: a CIDR range is invalid.
     """
 
+    _FREE_SETTINGS = ("project",)  # Shared VPC
+
     @validated(extends=Component)
     def __init__(
         self,
@@ -72,7 +75,7 @@ class Network(Component):
         check_argument("cidr", cidr, check_of(GcpConfig, "vpc_cidr"))
         reject(find_key_problems(GcpConfig, pod_cidr=pod_cidr or None, service_cidr=service_cidr or None))
         super().__init__(scope, id_, **meta)
-        name = name or id_
+        name = name or original_node(self).id
         self.claim_name("network", name)
         self.cidr = cidr
         network = ComputeNetwork(
@@ -149,6 +152,8 @@ class ExistingNetwork(Component):
         pod_range: name of the subnet's secondary range for pods. Required for GKE.
         service_range: name of the subnet's secondary range for Kubernetes Services. Required for GKE.
     """
+
+    _FREE_SETTINGS = ("project",)  # Shared VPC
 
     @validated(extends=Component)
     def __init__(

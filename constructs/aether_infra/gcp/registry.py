@@ -30,6 +30,8 @@ class Registry(Component):
         url: where to push images: `<region>-docker.pkg.dev/<project>/<name>/aether-node`.
     """
 
+    _ANY_PROVIDER = True
+
     @validated(extends=Component)
     def __init__(
         self,

@@ -52,7 +52,13 @@ from aether_infra.gcp.protection import pin_network_name, pin_service_account
 from aether_infra.gcp.registry import Registry
 from aether_infra.gcp.secrets import NodeSecrets
 from aether_infra.terraform.addresses import are_private
-from aether_infra.terraform.arguments import check_argument, check_items, one_per_zone
+from aether_infra.terraform.arguments import (
+    check_argument,
+    check_items,
+    find_references,
+    one_per_zone,
+    reject,
+)
 from aether_infra.terraform.cluster_construct import ComputeType
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.replacement import UNIQUE_SUFFIX
@@ -145,6 +151,8 @@ class VmCluster(
         registry: Registry | None = None,
         **shared: Unpack[VmArguments],
     ) -> None:
+        if not isinstance(zones, Sequence):
+            reject(find_references(zones=zones))
         check_argument("zones", zones if isinstance(zones, int) else len(zones), number(1, MAX_ZONES))
         check_items("secrets", secrets, GcpConfig.secret_reference)
         problems = [

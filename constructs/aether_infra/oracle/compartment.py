@@ -46,6 +46,8 @@ class Compartment(Component):
         home: the provider for the home region.
     """
 
+    _ANY_PROVIDER = True
+
     @validated(extends=Component)
     def __init__(
         self,

@@ -12,6 +12,7 @@ from aether_infra.oracle.bindings.logging_log import LoggingLog
 from aether_infra.oracle.bindings.logging_log_group import LoggingLogGroup
 from aether_infra.oracle.compartment import Compartment
 from aether_infra.terraform.component import Component, MetaArguments
+from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.signature import validated
 
 
@@ -63,7 +64,7 @@ class Logs(Component):
         scope: Construct = self
         if owner and (self.node.try_find_child(name) or TerraformStack.of(owner) is not self._stack):
             scope = owner
-            name = f"{name}-{owner.node.addr[-8:]}"
+            name = f"{name}-{original_node(owner).addr[-8:]}"
         LoggingLog(
             scope,
             name,

@@ -30,6 +30,7 @@ from aether_infra.oracle.config import DEFAULTS, OracleConfig
 from aether_infra.oracle.logs import Logs
 from aether_infra.terraform.arguments import check_argument, is_unknown
 from aether_infra.terraform.component import Component, MetaArguments
+from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.pinning import pin_value
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.signature import validated
@@ -77,7 +78,7 @@ class Network(Component):
     ) -> None:
         check_argument("cidr", cidr, check_of(OracleConfig, "vpc_cidr"))
         super().__init__(scope, id_, **meta)
-        self.name = name or self.node.path.replace("/", "-")
+        self.name = name or original_node(self).path.replace("/", "-")
         self.cidr = cidr
         self.nat = nat
         self.compartment_id = compartment.compartment_id

@@ -44,7 +44,7 @@ from aether_infra.oracle.protection import pin_attachment_type
 from aether_infra.oracle.registry import Registry
 from aether_infra.oracle.security_group import SecurityGroup
 from aether_infra.terraform.addresses import Port, find_internal_port
-from aether_infra.terraform.arguments import find_item_problems, is_unknown, to_operand
+from aether_infra.terraform.arguments import find_item_problems, find_references, is_unknown, to_operand
 from aether_infra.terraform.cloud_cluster import find_cidr_problems
 from aether_infra.terraform.cluster_construct import ClusterArguments, ClusterConstruct, ComputeType
 from aether_infra.terraform.pinning import pin_address_type
@@ -158,6 +158,7 @@ class OkeCluster(OracleCluster):
                 authorized_cidrs=authorized_cidrs,
             ),
             *find_item_problems("readable_secret_ids", readable_secret_ids, OracleConfig.secret_reference),
+            *find_references(zones=zones),
             *self._find_missing_subnets(network),
         ]
         super().__init__(scope, id_, image, problems=problems, **shared)

@@ -49,6 +49,8 @@ class Registry(Component):
         url: where to push images, without a tag.
     """
 
+    _ANY_PROVIDER = True
+
     @validated(extends=Component)
     def __init__(
         self,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any, Final, Literal, TypeAlias
 
-from cdktf import Annotations, ITerraformIterator, TerraformIterator, TerraformResourceLifecycle, Token
+from cdktf import Annotations, ITerraformIterator, TerraformResourceLifecycle, Token
 from constructs import Construct
 
 from aether_infra.cluster.networks import ANYWHERE
@@ -15,7 +15,7 @@ from aether_infra.oracle.bindings.core_network_security_group_security_rule impo
 )
 from aether_infra.oracle.compartment import Compartment
 from aether_infra.oracle.network import AnyNetwork
-from aether_infra.terraform.arguments import is_unknown
+from aether_infra.terraform.arguments import is_unknown, iterate_list
 from aether_infra.terraform.replacement import defer_deletion
 
 Ports: TypeAlias = int | tuple[int, int] | None
@@ -81,7 +81,7 @@ class SecurityGroup(Construct):
         name = cidr
         each = None
         if is_unknown([cidr]):  # the token stands for a whole list
-            each = TerraformIterator.from_list([cidr])
+            each = iterate_list([cidr])
             cidr = Token.as_string(each.value)
         if Token.is_unresolved(cidr):  # a construct id cannot contain a token
             self._unknown_networks[port] += 1

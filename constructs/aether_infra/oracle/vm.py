@@ -48,7 +48,7 @@ from aether_infra.oracle.registry import Registry
 from aether_infra.oracle.secrets import NodeSecrets
 from aether_infra.oracle.security_group import SecurityGroup
 from aether_infra.terraform.addresses import Port, host_address
-from aether_infra.terraform.arguments import find_item_problems
+from aether_infra.terraform.arguments import find_item_problems, find_references
 from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.cluster_construct import ComputeType
 from aether_infra.terraform.outdated_nodes import OutdatedCheck, add_revision, check_core_nodes
@@ -168,12 +168,14 @@ class VmCluster(OracleCluster, VmClusterConstruct[CoreInstance, CoreInstancePool
         problems = [
             *find_volume_problems(data_volume_gib),
             *find_item_problems("secrets", secrets, OracleConfig.secret_reference),
+            *find_references(zones=zones, first_address=first_address),
             *self._find_missing_subnets(network),
         ]
         self._idle_timeout_seconds = idle_timeout_seconds
         super().__init__(scope, id_, image, heap_mib=heap_mib, secrets=secrets, problems=problems, **shared)
         self._claim_cluster_name(compartment)
-        self._check_heap(memory_gib * 1024 if shape.endswith(".Flex") else None, "memory_gib")
+        is_known = shape.endswith(".Flex") and not Token.is_unresolved(memory_gib)
+        self._check_heap(memory_gib * 1024 if is_known else None, "memory_gib")
         name = self.cluster.name
         self.compartment = compartment
         self.kms_key_id = kms_key_id
