@@ -11,9 +11,11 @@ fi
 for module in workload .; do
     if [ -d "$module" ]; then
         "$terraform" -chdir="$module" init -input=false -upgrade
-        if "$terraform" -chdir="$module" state list terraform_data.protected | grep -q .; then
-            "$terraform" -chdir="$module" state rm terraform_data.protected
-        fi
+        for guard in terraform_data.protected terraform_data.aether-destroy-guard; do
+            if "$terraform" -chdir="$module" state list "$guard" 2>/dev/null | grep -q .; then
+                "$terraform" -chdir="$module" state rm "$guard"
+            fi
+        done
         "$terraform" -chdir="$module" destroy -var-file=aether.tfvars "$@"
     fi
 done
