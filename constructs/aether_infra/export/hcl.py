@@ -58,7 +58,7 @@ class Writer:
         is_block = (*path, name) in self.blocks or (allows_meta_arguments and name in META_BLOCKS)
         if is_block and name != "dynamic" and (blocks := _list_blocks(value)):
             yield from (self.block(name, (*path, name), each) for each in blocks)
-        elif allows_meta_arguments and name in REFERENCES:
+        elif (allows_meta_arguments and name in REFERENCES) or (*inner, name) == ("provisioner", "when"):
             yield f"{name} = {_write_references(value)}"
         else:
             yield from self._labeled_blocks(path, name, value) or [self._assignment(name, value)]
