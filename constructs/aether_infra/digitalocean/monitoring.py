@@ -5,15 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final, Unpack
 
+from cdktf import Fn, Token
 from cdktf_cdktf_provider_digitalocean.monitor_alert import MonitorAlert
 from cdktf_cdktf_provider_digitalocean.uptime_alert import UptimeAlert, UptimeAlertNotifications
 from cdktf_cdktf_provider_digitalocean.uptime_check import UptimeCheck
 from constructs import Construct
 
+from aether_infra.cluster.names import contains_token
 from aether_infra.digitalocean.access import NodeAccess
 from aether_infra.terraform.addresses import Port
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.signature import validated
+from aether_infra.terraform.strings import escape_template
 
 DROPLET_ALERTS: Final = {
     "cpu": ("cpu", 90),
@@ -52,7 +55,7 @@ class Alerts(Component):
     ) -> None:
         super().__init__(scope, id_, **meta)
         self.name = name
-        self.emails = list(emails)
+        self.emails = [escape_template(email) for email in emails]
         self.alerts: dict[str, MonitorAlert] = {}
         healthy: dict[Port, tuple[int, str]] = {
             "application": (75, "less than 75 % of the nodes can serve requests")
@@ -85,12 +88,13 @@ class Alerts(Component):
         )
 
     def _add_uptime_check(self, url: str) -> None:
+        scheme = url.partition(":")[0]
         check = UptimeCheck(
             self,
             "uptime",
             name=f"{self.name}-application",
             target=url,
-            type=url.partition(":")[0],
+            type=Token.as_string(Fn.element(Fn.split(":", url), 0)) if contains_token(scheme) else scheme,
             regions=["eu_west", "us_east"],
         )
         UptimeAlert(
