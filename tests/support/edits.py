@@ -42,6 +42,7 @@ VALUES: Mapping[str, list[Any]] = {
     "cluster.name": ["other"],
     "cluster.version": ["0.8.1"],
     "cloud.retiring_nodes": [2],
+    "cloud.workers_run_slices": [True],
     "cloud.domain": ["shop.example.com", "www.example.com"],
     "cluster.nodes": [3, 5, 7],
     "cloud.image": ["ghcr.io/pragmaticalabs/aether-node:0.25.0"],
@@ -175,7 +176,7 @@ class Edit:
 
 @frozen(slots=False)
 class Example:
-    """A file in `apps/examples`, with `protect = true`. The keys of its cloud's table are named without a path."""
+    """A file in `apps/examples`, with workers and `protect = true`. The keys of its cloud's table have no path."""
 
     name: str
 
@@ -263,7 +264,10 @@ class Example:
         return "".join(sorted(_write_lines(tables)))
 
     def _read(self) -> dict[str, Any]:
-        return tomllib.loads((DIRECTORY / f"{self.name}.toml").read_text("utf-8"))
+        tables = tomllib.loads((DIRECTORY / f"{self.name}.toml").read_text("utf-8"))
+        (cloud,) = CLOUDS.keys() & tables["cloud"].keys()
+        tables["cloud"][cloud].setdefault("max_nodes", 10)
+        return tables
 
     def _split(self, key: str) -> list[str]:
         names = key.split(".")

@@ -24,6 +24,7 @@ from configs import ROOT, configs_of, weekly_except
 
 Synthesize = Callable[[str], dict[str, Any]]
 VM = re.sub("management_cidrs = .*\n", "", (ROOT / "apps/examples/azure-vm.toml").read_text("utf-8"))
+VM += "max_nodes = 8\n"
 GROUP = "/subscriptions/3f2504e0-4f89-41d3-9a0c-0305e82c3301/resourceGroups/shared/providers"
 VM_EVENTS = r"(create|delete) .*/(virtualmachines|virtualmachinescalesets)/[^/]+"
 UPDATES = r"(?:create|update) .*/cellar-(node-\d(?=/runcommands/)|workers(?=-\w+$)).*"

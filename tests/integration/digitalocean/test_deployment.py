@@ -71,7 +71,7 @@ def test_the_manager_starts_beside_the_workers_and_a_failure_has_a_way_back(
             )
         set_conditions(digitalocean, failing="(?!)")
 
-    text = (EXAMPLES / "digitalocean-vm.toml").read_text("utf-8")
+    text = (EXAMPLES / "digitalocean-vm.toml").read_text("utf-8") + "min_nodes = 4\nmax_nodes = 8\n"
     set_conditions(digitalocean, boot_seconds=2)
     apply(text)
     deployed = set_conditions(digitalocean)
@@ -128,4 +128,15 @@ def test_doks_can_be_created(apply: Callable[[str], None], digitalocean: str, tm
     assert_unchanged(tmp_path)
     # A running cluster stays manageable when DigitalOcean withdraws its version.
     apply(withdrawn)
+    assert_unchanged(tmp_path)
+
+
+@pytest.mark.slow
+@pytest.mark.terraform
+@pytest.mark.weekly
+def test_the_pool_is_deleted_without_worker_settings(apply: Callable[[str], None], tmp_path: Path) -> None:
+    text = (EXAMPLES / "digitalocean-vm.toml").read_text("utf-8")
+    for keys in ("max_nodes = 10", ""):
+        apply(text + keys)
+        assert ("digitalocean_droplet_autoscale." in terraform(tmp_path, "state", "list")) == bool(keys)
     assert_unchanged(tmp_path)

@@ -149,3 +149,16 @@ def set_conditions(google: str, **conditions: object) -> set[str]:
 
 def read_items(url: str) -> Any:
     return httpx.get(url, timeout=60).json()["items"]
+
+
+@pytest.mark.slow
+@pytest.mark.terraform
+@pytest.mark.weekly
+def test_the_group_is_emptied_without_worker_settings(
+    apply: Callable[[str], None], google: str, tmp_path: Path
+) -> None:
+    groups = f"{google}/compute/v1/projects/my-project/regions/us-central1/instanceGroupManagers"
+    for keys, size in (("max_nodes = 10", 1), ("", 0)):
+        apply(f'[cloud.gcp]\ncompute = "vm"\nproject = "my-project"\n{keys}')
+        assert [each["targetSize"] for each in read_items(groups)] == [size]
+    assert_unchanged(tmp_path)

@@ -16,6 +16,7 @@ from configs import ROOT, configs_of, weekly_except
 
 Synthesize = Callable[[str], dict[str, Any]]
 VM = re.sub("management_cidrs = .*\n", "", (ROOT / "apps/examples/oracle-vm.toml").read_text("utf-8"))
+VM += "max_nodes = 8\n"
 VM_EVENTS = r"(create|delete) instance(?:pool)? aether-vm-(.*)"
 pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(2400)]
 
@@ -111,3 +112,14 @@ def test_port_80_serves_before_port_443_closes_and_a_failure_has_a_way_back(
     destroy(deployment.directory, update)
     assert not api.find_events("create instance .*")
     assert set(api.resources) == existing
+
+
+@pytest.mark.weekly
+def test_the_pool_is_emptied_without_worker_settings(
+    api: OracleApi, deployment: Deployment, synthesize: Synthesize
+) -> None:
+    api.add_existing(VM)
+    for keys, size in (("min_nodes = 4", 1), ("", 0)):
+        deployment.apply(synthesize(VM.replace("max_nodes = 8", keys))["oracle"])
+        assert [each["size"] for key, each in api.resources.items() if ".instancepool." in key] == [size]
+    deployment.assert_unchanged()
