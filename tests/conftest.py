@@ -38,7 +38,7 @@ ROOT = Path(__file__).parents[1]
 LONGEST = (
     "provisioning/test_mistakes.py",
     "provisioning/test_remedies.py",
-    "rollout/test_degraded_clusters.py",
+    "rollout/test_*.py",
     "azure/test_deployment.py",
     "oracle/test_deployment.py",
     "gcp/test_deployment.py",
