@@ -11,6 +11,7 @@ from typing import ClassVar, Final, Literal, TypeAlias
 from attrs import frozen
 
 from aether_infra.aws.lifecycle import LIFECYCLE
+from aether_infra.aws.limits import GROUP_RULES, MIN_ZONES, PUBLIC_EKS_CIDRS, TASK_BYTES, find_missing_subnets
 from aether_infra.aws.regions import (
     CONTAINERLESS_ZONES,
     ECR_REGION,
@@ -44,10 +45,6 @@ from aether_infra.config.section import Architecture, CloudSection
 from aether_infra.errors import Problem
 from aether_infra.kubernetes.allocatable import pod_memory_mib, pod_millicores
 
-MIN_ZONES: Final = 2
-"""Minimum number of zones for an Application Load Balancer. Source:
-https://docs.aws.amazon.com/elasticloadbalancing/latest/application/application-load-balancers.html (as of 2026-11)."""
-
 DEFAULT_ZONES: Final = 3
 MAX_ZONES: Final = 8
 
@@ -55,12 +52,11 @@ MAX_FARGATE_CHECK_SECONDS: Final = 60
 """Maximum timeout of a container health check. Source:
 https://docs.aws.amazon.com/AmazonECS/latest/APIReference/API_HealthCheck.html (as of 2026-11)."""
 
-MAX_TASK_DEFINITION_BYTES: Final = 64 * 1024
-"""Source: https://docs.aws.amazon.com/general/latest/gr/ecs-service.html (as of 2026-12)."""
+MAX_TASK_DEFINITION_BYTES: Final = TASK_BYTES.maximum
 TASK_DEFINITION_BASE_BYTES: Final = 2500
 """The least that a core node's task definition needs besides the supervisor and the user's values."""
 
-AUTOSCALER_VERSIONS: Final = ("1.30.7", "1.31.5", "1.32.7", "1.33.6", "1.34.5", "1.35.2", "1.36.1")
+AUTOSCALER_VERSIONS: Final = ("1.30.7", "1.31.5", "1.32.7", "1.33.6", "1.34.5", "1.35.2", "1.36.1", "1.37.0")
 """Newest release of the cluster autoscaler for each Kubernetes version. Source: https://github.com/kubernetes/autoscaler/releases
 (as of 2026-11)."""
 
@@ -74,12 +70,8 @@ ADDRESSES_PER_EKS_NODE: Final = 30
 https://docs.aws.amazon.com/eks/latest/userguide/choosing-instance-type.html (as of 2026-11)."""
 EXTRA_EKS_NODES: Final = 3
 """EKS nodes that run no Aether pod: two system nodes, and one surge node during an update."""
-MAX_GROUP_RULES: Final = 60
-"""Source: https://docs.aws.amazon.com/vpc/latest/userguide/amazon-vpc-limits.html (as of 2026-11)."""
 RESERVED_GROUP_RULES: Final = 10
 """Rules that the cluster itself needs in the security groups of the nodes, the manager and the Kubernetes API."""
-MAX_PUBLIC_EKS_CIDRS: Final = 40
-"""Source: https://docs.aws.amazon.com/eks/latest/userguide/service-quotas.html (as of 2026-11)."""
 
 LOG_RETENTION_DAYS: Final = """
 1 3 5 7 14 30 60 90 120 150 180 365 400 545 731 1096 1827 2192 2557 2922 3288 3653
@@ -468,11 +460,12 @@ class AwsConfig(CloudSection):
                 message = f"must list at least {needed} subnets, one per zone, got {len(public)}"
                 hint = "or allow only private CIDR ranges, which makes the load balancer internal"
                 yield self.problem("public_subnet_ids", message, hint)
-        elif clients and len(private) == 1:
-            message = f"must list at least {MIN_ZONES} subnets for the load balancer, got 1"
-            yield self.problem("private_subnet_ids", message)
-        if self.compute == "eks" and len(private) == 1:
-            yield self.problem("private_subnet_ids", f"must list at least {MIN_ZONES} subnets for EKS, got 1")
+        elif clients and private:
+            yield from find_missing_subnets(
+                self.path("private_subnet_ids"), len(private), "the load balancer"
+            )
+        if self.compute == "eks" and private:
+            yield from find_missing_subnets(self.path("private_subnet_ids"), len(private), "EKS")
 
     @rule
     def _check_architecture(self) -> Iterator[Problem]:
@@ -530,27 +523,26 @@ class AwsConfig(CloudSection):
 
     @rule
     def _check_limits(self) -> Iterator[Problem]:
-        ports = 2 if self.certificate_arn or self.creates_certificate else 1
-        rules = ports * len(self.allowed_cidrs) + len(self.management_cidrs)
-        if rules > MAX_GROUP_RULES:
-            message = (
-                f"and management_cidrs need {rules} security group rules, but the limit is {MAX_GROUP_RULES}"
-            )
-            hint = "each range needs one rule per port"
-            yield self.problem("allowed_cidrs", message, hint)
         public = [cidr for cidr in self.authorized_cidrs if not is_private(cidr)]
-        if len(public) > MAX_PUBLIC_EKS_CIDRS:
-            message = f"must contain at most {MAX_PUBLIC_EKS_CIDRS} public ranges, got {len(public)}"
-            yield self.problem("authorized_cidrs", message)
-        maximum = MAX_GROUP_RULES - RESERVED_GROUP_RULES
-        for path, count in {
-            "cloud.aws.authorized_cidrs": len(self.authorized_cidrs) - len(public),
-            "cloud.aws.egress_cidrs": len(self.egress_cidrs),
-            "cloud.manager.allowed_cidrs": len(self.config.cloud.manager.allowed_cidrs),
-        }.items():
-            if count > maximum:
-                ranges = "private ranges" if path.endswith("authorized_cidrs") else "ranges"
-                yield Problem(path, f"must contain at most {maximum} {ranges} on AWS, got {count}")
+        yield from PUBLIC_EKS_CIDRS.find_errors(self.path("authorized_cidrs"), len(public))
+        for path, count in self._count_group_rules():
+            yield from GROUP_RULES.find_errors(path, count)
+
+    @warning
+    def _warn_of_quotas(self) -> Iterator[Problem]:
+        for path, count in self._count_group_rules():
+            yield from GROUP_RULES.find_warnings(path, count)
+
+    def _count_group_rules(self) -> Iterator[tuple[str, int]]:
+        """Yield the key that adds most rules to each security group, and the group's number of rules."""
+        ports = 2 if self.certificate_arn or self.creates_certificate else 1
+        yield self.path("allowed_cidrs"), ports * len(self.allowed_cidrs) + len(self.management_cidrs)
+        for path, cidrs in (
+            (self.path("authorized_cidrs"), tuple(filter(is_private, self.authorized_cidrs))),
+            (self.path("egress_cidrs"), self.egress_cidrs),
+            ("cloud.manager.allowed_cidrs", self.config.cloud.manager.allowed_cidrs),
+        ):
+            yield path, len(cidrs) + RESERVED_GROUP_RULES
 
     @rule
     def _check_without_nat(self) -> Iterator[Problem]:

@@ -183,6 +183,7 @@ def test_apply_and_destroy(example: str, cli: str, cluster: Cluster) -> None:  #
         assert find_denied("deploy", read_calls(cluster.directory.with_name("emulator.log"))) == set()
 
 
+@pytest.mark.weekly
 @pytest.mark.parametrize("cli", ["newest"])
 def test_complete_example(cli: str, cluster: Cluster, tmp_path: Path) -> None:  # noqa: ARG001 - `connect` reads it
     environment = os.environ | {"CDKTF_OUTDIR": str(tmp_path / "out"), "PROTECT": "false"}
