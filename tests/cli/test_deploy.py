@@ -30,8 +30,7 @@ from aether_infra.output_directory import EXTENSION
 from aether_infra.provisioning.deploy import Deployment as Run
 from aether_infra.provisioning.deployed import read_cluster
 from aether_infra.provisioning.health import wait_until_healthy
-from aether_infra.provisioning.saved_plan import SavedPlan
-from aether_infra.provisioning.stack import TerraformStack
+from aether_infra.provisioning.stack import SavedPlan, TerraformStack
 from aether_infra.remote.management_api import TIMEOUT_SECONDS
 from aether_infra.review.plan import parse_plan
 

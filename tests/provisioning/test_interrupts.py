@@ -77,7 +77,7 @@ def terraform(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]
     executable.write_text(f"#!{sys.executable} -IS{WAITS_FOR_ITS_PROVIDER}", "utf-8")
     executable.chmod(0o700)
     monkeypatch.setenv("TERRAFORM_BINARY_NAME", str(executable))
-    monkeypatch.setattr("aether_infra.provisioning.shutdown.GRACE_SECONDS", 0.05)
+    monkeypatch.setattr("aether_infra.provisioning.terraform.GRACE_SECONDS", 0.05)
     previous = signal.signal(signal.SIGINT, signal.default_int_handler)  # A background job ignores it.
     yield
     signal.signal(signal.SIGINT, previous)

@@ -11,10 +11,8 @@ from typing import Any
 from aether_infra.output_directory import EXTENSION
 from aether_infra.provisioning.environment import data_directory, read_workspace
 from aether_infra.provisioning.events import parse_event
-from aether_infra.provisioning.overrides import overrides_backend
-from aether_infra.provisioning.saved_plan import QUERY, query_blocks
-from aether_infra.provisioning.stack import TerraformStack
-from aether_infra.provisioning.state import private_directory, read_state_file
+from aether_infra.provisioning.stack import QUERY, TerraformStack, query_blocks
+from aether_infra.provisioning.state import overrides_backend, private_directory, read_state_file
 from aether_infra.provisioning.terraform import stream_terraform
 from aether_infra.remote.executables import AccessError
 

@@ -1,27 +1,35 @@
-"""Reads a Terraform state without using the stack's directory, which another command may be changing."""
+"""Reads a Terraform state without using the stack's directory, which another command may be changing.
+
+A backend in an override file replaces the one of `[cloud.state]`.
+
+Source: https://developer.hashicorp.com/terraform/language/files/override
+"""
 
 from __future__ import annotations
 
 import glob
 import json
 import os
+import re
 import shutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
+from typing import Any, Final
 
 from attrs import field, frozen
 
 from aether_infra.output_directory import output_directory
 from aether_infra.provisioning.environment import check_local_workspace, data_directory
-from aether_infra.provisioning.overrides import overrides_backend
 from aether_infra.provisioning.state_copy import StateCopy
 from aether_infra.provisioning.terraform import find_json, run_terraform
 from aether_infra.remote.executables import AccessError
 from aether_infra.review.plan import find_attribute
+
+OVERRIDE_FILE: Final = re.compile(r"(?:.*_)?override\.(?:tf|tofu)(?:\.json)?")
+BACKEND_BLOCK: Final = re.compile(r'(?m)^\s*(?:backend\s+"?\w+"?|cloud)\s*\{')
 
 
 class DamagedStateError(AccessError):
@@ -162,3 +170,29 @@ def private_directory() -> Iterator[Path]:
         directory = Path(parent, "stack")
         directory.mkdir()
         yield directory
+
+
+def overrides_backend(stack: Path) -> bool:
+    """Check whether an override file in a stack's directory names a backend."""
+    files = (each for each in stack.glob("*override.*") if OVERRIDE_FILE.fullmatch(each.name))
+    return any(map(_names_backend, files))
+
+
+def _names_backend(file: Path) -> bool:
+    text = file.read_text("utf-8", "replace")
+    if file.suffix != ".json":
+        return BACKEND_BLOCK.search(text) is not None
+    with suppress(ValueError, AttributeError):  # Terraform reports an invalid file.
+        blocks = json.loads(text).get("terraform", [])
+        blocks = blocks if isinstance(blocks, list) else [blocks]
+        return any("backend" in each or "cloud" in each for each in blocks)
+    return False
+
+
+def find_initialized_file(stack: Path) -> Path | None:
+    """Return the state file that `init` has recorded for a stack; None unless the backend is local."""
+    with suppress(FileNotFoundError):
+        match json.loads((data_directory(stack) / "terraform.tfstate").read_bytes()):
+            case {"backend": {"type": "local", "config": {"path": path}}}:
+                return stack / str(path or "terraform.tfstate")
+    return None
