@@ -5,24 +5,25 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 from http.server import ThreadingHTTPServer
 from pathlib import Path
 from subprocess import CompletedProcess
 from types import ModuleType
-from unittest.mock import patch
+from unittest.mock import Mock, patch
+from urllib.error import HTTPError, URLError
 
 import pytest
 from servers import reserve_port
 from vm_scripts import run_script
 
 from aether_infra.cluster import api_keys
-from aether_infra.cluster.scripts import read_script, strip_python_comments
 from aether_infra.digitalocean import remote
+from aether_infra.digitalocean.user_data import exchange_script
 
 NODE_IDS = ["node-1", "node-2", "node-3"]
-SOURCE = strip_python_comments(read_script("exchange.py", "aether_infra.digitalocean"))
 exchange = ModuleType("exchange")
-exec(api_keys.insert_key_list(SOURCE), vars(exchange))  # noqa: S102 - the script as it is deployed
+exec(exchange_script(), vars(exchange))  # noqa: S102 - the script as it is deployed
 
 
 @pytest.fixture
@@ -45,7 +46,7 @@ class Droplet:
             "node_id": node_id,
             "node_ids": NODE_IDS,
             "addresses": ",".join(f"{name}={address}" for name, address in addresses.items()),
-            "readiness": ":1/health/ready",
+            "readiness": ":1/member",
         }
         (self.directory / "etc/aether/exchange.json").write_text(json.dumps(settings), encoding="utf-8")
         self.exchange = exchange.Exchange(str(self.directory))
@@ -194,22 +195,37 @@ def test_the_cli_changes_no_key_on_a_droplet_that_has_none_yet(
     assert droplets[-1].read("aether-keys") == ""
 
 
-@pytest.mark.parametrize(("tags", "rounds"), [("aether-protected", 2), ("aether-cluster:orders", 0)])
-def test_a_protected_droplet_shuts_down_only_when_the_others_are_ready(
-    monkeypatch: pytest.MonkeyPatch, droplets: list[Droplet], metadata: dict[str, str], tags: str, rounds: int
+RESPONSES = {
+    "votes": nullcontext(),
+    "outside": HTTPError("", 404, "", None, None),
+    "stopped": URLError(ConnectionRefusedError()),
+    "unreachable": URLError(TimeoutError()),
+    "hangs": TimeoutError(),
+}
+
+
+@pytest.mark.parametrize(
+    ("tags", "nodes", "waits"),
+    [
+        ("aether-protected", "votes votes votes", False),
+        ("aether-protected", "votes votes outside", True),
+        ("aether-protected", "votes votes stopped", True),
+        ("aether-protected", "votes unreachable hangs", True),
+        ("aether-protected", "votes stopped outside", False),  # there is no quorum to lose
+        ("aether-protected", "outside votes unreachable", False),
+        ("aether-cluster:orders", "votes votes stopped", False),
+        (TimeoutError(), "votes votes stopped", True),
+    ],
+)
+def test_a_protected_droplet_shuts_down_only_when_its_node_may_stop(
+    monkeypatch: pytest.MonkeyPatch, droplets: list[Droplet], tags: str | OSError, nodes: str, *, waits: bool
 ) -> None:
-    metadata["tags/"] = tags
-    responses = iter([True, False, True, True])
-    probed: list[str] = []
-    pauses: list[float] = []
-
-    def is_ready(address: str, _: str) -> bool:
-        probed.append(address)
-        return next(responses)
-
-    monkeypatch.setattr(exchange, "is_ready", is_ready)
-    monkeypatch.setattr("time.sleep", pauses.append)
-    droplets[0].poll()
-    exchange.leave(droplets[0].exchange)
-    assert len(pauses) == max(rounds - 1, 0)
-    assert probed == ["127.0.0.12", "127.0.0.13"] * rounds
+    monkeypatch.setattr(exchange, "read_metadata", Mock(side_effect=[tags, tags]))
+    responses = [RESPONSES[each] for each in f"{nodes} votes votes votes".split()]
+    with patch("urllib.request.urlopen", side_effect=responses) as probe, patch("time.sleep") as pause:
+        exchange.leave(exchange.Exchange(str(droplets[0].directory)))
+    assert pause.call_count == waits
+    if waits:
+        assert [call.args[0] for call in probe.mock_calls] == [
+            f"http://{each.address}:1/member" for each in droplets
+        ] * 2

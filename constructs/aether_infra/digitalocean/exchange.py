@@ -12,7 +12,7 @@ There is no authentication: the firewall admits only the cluster's Droplets. The
 Commands:
     serve      exchange entries continuously, and write the files for the node's container
     new-keys   replace the keys; nodes use them after their next restart
-    leave      wait until all other core nodes are ready, before this one shuts down
+    leave      wait until this core node may stop, before its Droplet shuts down
 """
 
 from __future__ import annotations
@@ -30,6 +30,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import Any
+from urllib.error import HTTPError, URLError
+
+from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP, blocking_nodes
 
 SETTINGS = "/etc/aether/exchange.json"
 KNOWN = "/var/lib/aether/exchange.json"
@@ -61,6 +64,10 @@ class Exchange:
         self.hosts, self.keys, self.state_file = (Path(root + path) for path in (HOSTS, KEYS, KNOWN))
         pairs = [pair.split("=") for pair in settings["addresses"].split(",") if pair]
         self.known: dict[str, list[Any]] = {node_id: [0, address] for node_id, address in pairs}
+        self.load()
+
+    def load(self) -> None:
+        """Read the saved entries."""
         with suppress(FileNotFoundError, ValueError):  # the other Droplets replace a damaged file's entries
             self.known.update(json.loads(self.state_file.read_bytes()))
 
@@ -153,13 +160,17 @@ def client_key(known: dict[str, list[Any]]) -> dict[str, list[Any]]:
     return {"AETHER_CLIENT_KEY": [created, hashlib.sha256(f"client {secret}".encode()).hexdigest()]}
 
 
-def is_ready(address: str, path: str) -> bool:
-    """Whether a core node is connected to a quorum."""
+def observe(exchange: Exchange, node_id: str) -> str:
+    """Ask a core node's supervisor whether the node votes."""
     try:
-        with urllib.request.urlopen(f"http://{address}{path}", timeout=3) as response:
-            return b'"ready":false' not in response.read()  # Aether 0.8 always responds with 200
-    except OSError:
-        return False
+        with urllib.request.urlopen(f"http://{exchange.known[node_id][1]}{exchange.readiness}", timeout=3):
+            return UP
+    except HTTPError as error:
+        return DOWN if error.code == 404 else UNKNOWN  # noqa: PLR2004
+    except URLError as error:  # a running Droplet refuses the connection if it has no container
+        return DOWN if isinstance(error.reason, ConnectionRefusedError) else UNKNOWN
+    except (KeyError, OSError):
+        return UNKNOWN
 
 
 def join(exchange: Exchange, droplet_id: int, address: str) -> None:
@@ -184,10 +195,15 @@ def serve(exchange: Exchange) -> None:
 
 
 def leave(exchange: Exchange) -> None:
-    """Wait until all other core nodes are ready, if this Droplet is protected."""
+    """Wait until this core node may stop, unless its Droplet is known to be unprotected."""
     deadline = time.monotonic() + LEAVE_SECONDS
-    while PROTECTED in read_metadata("tags/").split() and time.monotonic() < deadline:
-        if all(is_ready(address, exchange.readiness) for address in exchange.others()):
+    while time.monotonic() < deadline:
+        with suppress(OSError):
+            if PROTECTED not in read_metadata("tags/").split():
+                return
+        exchange.load()  # a replaced Droplet has a new address
+        states = {node_id: observe(exchange, node_id) for node_id in exchange.node_ids}
+        if not blocking_nodes(exchange.node_id, states):
             return
         time.sleep(INTERVAL_SECONDS)
 

@@ -61,6 +61,13 @@ iptables -w -C OUTPUT -d 169.254.169.254 -m owner --uid-owner 1000 -j REJECT 2>/
 """Keeps the container from reading the user data, which may contain registry credentials."""
 
 
+def exchange_script() -> str:
+    """The source of `exchange.py` for a Droplet, with the quorum rule in place of its import."""
+    source = strip_python_comments(read_script("exchange.py", "aether_infra.digitalocean"))
+    rule = strip_python_comments(read_script("quorum.py"))
+    return insert_key_list(re.sub(r"from aether_infra\.cluster\.quorum .*\n", lambda _: rule, source))
+
+
 def render_user_data(
     machine: Machine, cluster: AetherCluster, addresses: Sequence[str], node_id: str | None
 ) -> str:
@@ -72,24 +79,19 @@ def render_user_data(
         addresses: the known core nodes, as `<node id>=<address>`.
         node_id: its node id; None for a worker or the manager.
     """
-    ports = cluster.ports
-    release = cluster.release
-    # On releases with fresh ids, a core node can be waiting without a JVM, and only its supervisor responds.
-    readiness = (
-        f":{ports.health}/slot" if release.fresh_ids else f":{ports.management}{release.readiness_path}"
-    )
+    # On releases with fresh ids, a healthy core node can be waiting without a JVM.
+    flag = "slot" if cluster.release.fresh_ids else "member"
     settings = {
         "node_id": node_id or "",
         "node_ids": cluster.node_ids,
         "addresses": ",".join(addresses),
-        "readiness": readiness,
+        "readiness": f":{cluster.ports.health}/{flag}",
     }
     units = {"aether-exchange.service": EXCHANGE_UNIT}
     if node_id:
         units["aether-leave.service"] = LEAVE_UNIT
-    source = strip_python_comments(read_script("exchange.py", "aether_infra.digitalocean"))
     contents = {
-        f"{CONFIG_DIRECTORY}/exchange.py": insert_key_list(source),
+        f"{CONFIG_DIRECTORY}/exchange.py": exchange_script(),
         f"{CONFIG_DIRECTORY}/exchange.json": json.dumps(settings),
         **{f"{UNIT_DIRECTORY}/{name}": unit for name, unit in units.items()},
     }
