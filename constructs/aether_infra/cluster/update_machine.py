@@ -10,7 +10,6 @@ from __future__ import annotations
 import base64
 import gzip
 import json
-import shutil
 import subprocess
 import sys
 import time
@@ -28,29 +27,35 @@ def update(
     Args:
         cloud_config: the VM's user data: a JSON cloud-config, gzipped and base64-encoded.
         joined_command: command that succeeds in the node's container once the node has joined its cluster.
-        must_wait: called before a change; the update is skipped if it returns True. See `update_guard.py`.
+        must_wait: called before every restart; the update is skipped if it returns True. See `update_guard.py`.
     """
     subprocess.run(["cloud-init", "status", "--wait"], check=False)  # the first boot may still be in progress
     document = json.loads(gzip.decompress(base64.b64decode(cloud_config)).decode().partition("\n")[2])
     changed = [file for file in document["write_files"] if is_outdated(file)]
-    if changed and must_wait():
-        return
+    # An earlier attempt may have failed after it wrote the files.
+    pending = Path(document["write_files"][0]["path"]).with_name("restart-pending")
+    if changed or pending.exists():
+        if must_wait():
+            return
+        pending.parent.mkdir(exist_ok=True)
+        pending.touch()
     for file in changed:
         write_file(file)
     if subprocess.run(["systemctl", "is-enabled", "--quiet", "aether.service"], check=False).returncode:
         for command in document["runcmd"]:
             subprocess.run(command, check=True)
-    elif changed:
+    elif pending.exists():
         print("restarting the node with new settings", flush=True)
         subprocess.run(["systemctl", "daemon-reload"], check=True)
         subprocess.run(["systemctl", "restart", "aether.service"], check=True)
+    pending.unlink(missing_ok=True)
     wait_until_joined(joined_command)
 
 
 def is_outdated(file: dict[str, str]) -> bool:
     """Whether a file of the cloud-config is missing on the VM, or has other content."""
     path = Path(file["path"])
-    return not path.exists() or path.read_text(encoding="utf-8") != file["content"]
+    return not path.exists() or path.read_bytes() != file["content"].encode()
 
 
 def write_file(file: dict[str, str]) -> None:
@@ -64,11 +69,9 @@ def write_file(file: dict[str, str]) -> None:
 def wait_until_joined(joined_command: list[str]) -> None:
     """Wait until the node has joined its cluster, or exit."""
     deadline = time.monotonic() + TIMEOUT_SECONDS
-    check = ["docker", "exec", "aether", *joined_command]
-    # On a new VM, the service may still be installing Docker.
-    while not shutil.which("docker") or subprocess.run(check, check=False).returncode:
+    check = ["timeout", "60", "docker", "exec", "aether", *joined_command]
+    while subprocess.run(check, check=False, capture_output=True).returncode:
         if time.monotonic() > deadline:
-            sys.exit(
-                "The node has not joined its cluster. See `journalctl --unit aether` and the node's own log."
-            )
+            log = subprocess.getoutput("journalctl -u aether -t sh -n 3 -o cat")  # noqa: S605
+            sys.exit(f"The node has not joined its cluster. See its log and `journalctl -u aether`:\n{log}")
         time.sleep(5)
