@@ -21,9 +21,9 @@ from aether_infra.terraform.user_data import describe_node_vm, read_unknown_secr
 
 READ_METADATA: Final = """\
 service=http://169.254.169.254/latest
-token=$(curl -sf -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 60' "$service/api/token")
+token=$(curl -sSf -m 10 -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 60' "$service/api/token")
 metadata() {
-    curl -sf -H "X-aws-ec2-metadata-token: $token" "$service/meta-data/$1"
+    curl -sSf -m 10 -H "X-aws-ec2-metadata-token: $token" "$service/meta-data/$1"
 }
 """
 CORE_NODE_ID: Final = f"""{READ_METADATA}\
@@ -31,10 +31,12 @@ id=$(metadata tags/instance/aether-node-id)
 echo "NODE_ID=$id"
 """
 WORKER_NODE_ID: Final = f"""{READ_METADATA}\
-id=$(metadata tags/instance/aether-node-id || metadata instance-id)
+id=$(metadata tags/instance/aether-node-id || {{ [ $? = 22 ] && metadata instance-id; }})
 echo "NODE_ID=$id"
 """
-"""The runtime manager tags its workers with a node id. Those of an Auto Scaling group use their instance id."""
+"""The runtime manager tags its workers with a node id. Those of an Auto Scaling group use their instance id.
+
+curl exits with 22 after an HTTP error, such as that for a missing tag, but not after a timeout."""
 LOG_IN: Final = f"""\
 registry=$(. /etc/aether/settings.sh; echo "${{IMAGE%%/*}}")
 region=$(echo "$registry" | {ECR_REGION})
@@ -67,10 +69,10 @@ def describe_machine(
         secrets_script=_secrets_script(secrets.references, region(scope)),
         host_script=WORKER_NODE_ID,
         log_driver="awslogs",
-        engine_options=[
-            f"--log-opt=awslogs-region={region(scope)}",
-            f"--log-opt=awslogs-group={logs.name}",
-            "--log-opt=tag={{.Hostname}}/{{.ID}}",
+        log_options=[
+            f"awslogs-region={region(scope)}",
+            f"awslogs-group={logs.name}",
+            "tag={{.Hostname}}/{{.ID}}",
         ],
     )
 
@@ -82,6 +84,6 @@ def _secrets_script(references: Mapping[str, str], default_region: str) -> str:
     lines = [f"secret {name} '{arn}'" for name, arn in sorted(references.items()) if name not in multiline]
     lines += [PRINT_VARIABLE] if multiline else []
     for name in multiline:
-        lines += [f"line=$(secret {name} '{references[name]}')", 'print_variable "$line"']
+        lines += [f"line=$(secret {name} '{references[name]}'; echo .)", 'print_variable "${line%?.}"']
     known = "\n".join([script, f"export AWS_DEFAULT_REGION={default_region}", *lines])
-    return known + read_unknown_secrets(unknown, 'line=$(secret _ {}) && printf %s "${{line#_=}}"')
+    return known + read_unknown_secrets(unknown, "secret _ {} | tail -c +3 | head -c -1")

@@ -35,11 +35,11 @@ _VARIABLE_ARGUMENTS: Final = """\
 """
 """Turns the container's variables into arguments, so that the engine's client does not have them in its environment."""
 _EXPORT_VARIABLES: Final = """\
-    for file in /run/aether/variable-*; do
-        [ -f "$file" ] || continue
-        export "$(cat "$file")"
-        rm "$file"
-        set -- "$@" "--env=${file#*/variable-}"
+    for _file in /run/aether/variable-*; do
+        [ -f "$_file" ] || continue
+        _value=$(cat "$_file"; echo .)
+        export "${_value%.}"
+        set -- "$@" "--env=${_file#*/variable-}"
     done
 """
 
@@ -55,7 +55,7 @@ class Machine:
     command: Sequence[str] = ()
     """Command of the container; default: that of the image."""
     compresses_script: bool = False
-    """Whether the script of a command `sh -c SCRIPT …` is compressed, to make room. The VM decompresses it."""
+    """Whether `machine.sh` and the script of a command `sh -c SCRIPT …` are compressed, to make room."""
     tcp_ports: Sequence[int] = ()
     """TCP ports to open in the host firewall, if the VM has one."""
     udp_ports: Sequence[int] = ()
@@ -73,11 +73,13 @@ class Machine:
     """Shell script that logs in to the registry before each pull. If a pull fails, the VM uses its cached image."""
     secrets_script: str = ""
     """Shell script that prints secret environment variables, one `NAME=value` per line. The container starts only if it
-    succeeds. The values are never written to disk."""
+    succeeds. The engine stores the values with the container, on the boot disk, where only root can read them."""
     host_script: str = ""
     """Shell script that prints the environment variables that are specific to this VM, in the same format."""
     log_driver: str = "journald"
-    """The engine's logging driver."""
+    """The engine's logging driver. All but journald drop lines instead of blocking the container."""
+    log_options: Sequence[str] = ()
+    """Options of the logging driver, as `name=value` without spaces."""
     engine_options: Sequence[str] = ()
     """Additional options for the engine's `run` command."""
     files: Mapping[str, str] = field(factory=dict)
@@ -173,7 +175,7 @@ def cloud_config_document(machine: Machine) -> dict[str, Any]:
         "DEVICE": machine.data_device,
         "ENGINE": machine.engine,
         "IMAGE": machine.image,
-        "LOG_DRIVER": machine.log_driver,
+        "LOG_OPTIONS": _log_options(machine),
         "PACKAGES": " ".join(machine.packages),
         "STOP_TIMEOUT_SECONDS": machine.stop_timeout_seconds,
         "TCP_PORTS": " ".join(map(str, machine.tcp_ports)),
@@ -185,22 +187,24 @@ def cloud_config_document(machine: Machine) -> dict[str, Any]:
         f"{CONFIG_DIRECTORY}/settings.sh": "".join(
             f"{name}={quote(str(value))}\n" for name, value in settings.items()
         ),
-        # An environment file has one line for each variable, so the shell sets multiline values.
-        f"{CONFIG_DIRECTORY}/environment.sh": "".join(
-            f"export {name}={quote(value)}\n" for name, value in sorted(machine.environment.items())
-        ),
         f"{CONFIG_DIRECTORY}/container.sh": _container_script(machine),
         f"{CONFIG_DIRECTORY}/login.sh": f"{machine.login_script}\n",
         f"{CONFIG_DIRECTORY}/secrets.sh": f"{machine.secrets_script}\n",
         f"{CONFIG_DIRECTORY}/host.sh": f"{machine.host_script}\n",
-        f"{CONFIG_DIRECTORY}/machine.sh": strip_comments(read_script("machine.sh")),
+        f"{CONFIG_DIRECTORY}/machine.sh": _host_program(machine),
         **machine.files,
     }
+    # An environment file has one line for each variable, so the shell sets multiline values.
+    exports = "".join(
+        f"export {name}={quote(value)}\n" for name, value in sorted(machine.environment.items())
+    )
     units = [SERVICE, *machine.units]
     return {
         "write_files": [
             *(_file(path, content, "0600") for path, content in sorted(contents.items())),
             _file(f"{UNIT_DIRECTORY}/{SERVICE}", _unit(machine), "0644"),
+            # Large values between the scripts would keep gzip from finding what those have in common.
+            _file(f"{CONFIG_DIRECTORY}/environment.sh", exports, "0600"),
         ],
         "runcmd": [
             ["systemctl", "daemon-reload"],
@@ -228,6 +232,18 @@ def quorum_check_command() -> list[str]:
     return ["sh", "-c", strip_comments(read_script("check-quorum.sh"))]
 
 
+def _host_program(machine: Machine) -> str:
+    script = strip_comments(read_script("machine.sh"))
+    return f'eval "{compress_word(script)}"\n' if machine.compresses_script else script
+
+
+def _log_options(machine: Machine) -> str:
+    options = list(machine.log_options)
+    if machine.log_driver != "journald":
+        options += ["mode=non-blocking", "max-buffer-size=10m"]
+    return " ".join([f"--log-driver={machine.log_driver}", *(f"--log-opt={each}" for each in options)])
+
+
 def _container_script(machine: Machine) -> str:
     """The command that starts the container."""
     variables = join(f"--env={name}" for name in sorted(machine.environment))
@@ -236,28 +252,33 @@ def _container_script(machine: Machine) -> str:
     words = [quote(each) for each in arguments]
     if machine.compresses_script:
         words[1] = f'"{compress_word(arguments[1])}"'
+    options = list(machine.engine_options)
+    if machine.engine == "podman":
+        # A shutdown stops Podman's default slice at once, which would kill the node while it drains.
+        options.append("--cgroup-parent=system.slice")
     return (
         "start_container() (\n"
         f"{_VARIABLE_ARGUMENTS.format(options=variables)}"
         f"{_EXPORT_VARIABLES if PRINT_VARIABLE in machine.secrets_script else ''}"
-        f'    "$ENGINE" run "$@" {join(machine.engine_options)} {entry_point}"$IMAGE" {" ".join(words)}\n'
+        f'    timeout 90 "$ENGINE" run "$@" {join(options)} {entry_point}"$IMAGE" {" ".join(words)}\n'
         ")\n"
     )
 
 
 def _unit(machine: Machine) -> str:
+    """The service. `After` also makes the container stop before its disk, and Java exits with 143 after SIGTERM."""
     engine = " docker.service" if machine.engine == "docker" else ""
     return f"""\
 [Unit]
 Description=Aether
 Wants=network-online.target
-# also the order of a shutdown: the container stops before its disk
 After=network-online.target var-lib-aether-data.mount{engine}
 StartLimitIntervalSec=0
 [Service]
 ExecStartPre=/bin/sh {CONFIG_DIRECTORY}/machine.sh prepare
 ExecStart=/bin/sh {CONFIG_DIRECTORY}/machine.sh run
 ExecStop=-/bin/sh {CONFIG_DIRECTORY}/machine.sh stop
+SuccessExitStatus=143
 Restart=always
 RestartSec=5
 TimeoutStartSec=infinity
@@ -268,4 +289,4 @@ WantedBy=multi-user.target
 
 
 def _file(path: str, content: str, permissions: str) -> dict[str, str]:
-    return {"path": path, "owner": "root:root", "permissions": permissions, "content": content}
+    return {"path": path, "permissions": permissions, "content": content}

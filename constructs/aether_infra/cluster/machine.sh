@@ -20,20 +20,37 @@ log_host() {
     echo "aether: $*" >&2
 }
 
+apt_get() {
+    apt-get -q -y -o DPkg::Lock::Timeout=600 --no-install-recommends "$@"
+}
+
 install_packages() {
     installed=$(dirname "$DATA")/packages
-    if [ -z "$PACKAGES" ] || [ "$(cat "$installed" 2>/dev/null)" = "$PACKAGES" ]; then
+    if [ "$(cat "$installed" 2>/dev/null)" = "$PACKAGES" ] && command -v "$ENGINE" >/dev/null; then
         return 0
     fi
     # shellcheck disable=SC2086 # one word for each package
     if command -v apt-get >/dev/null; then
         export DEBIAN_FRONTEND=noninteractive
-        apt-get -q -o DPkg::Lock::Timeout=600 update
-        apt-get -q -y -o DPkg::Lock::Timeout=600 install --no-install-recommends $PACKAGES
+        dpkg --force-confold --configure -a || true # apt-get cannot finish an interrupted installation by itself
+        apt_get update
+        apt_get install --fix-broken
+        apt_get install $PACKAGES
+        command -v "$ENGINE" >/dev/null || apt_get install docker-cli # a package of its own since Debian 13
     else
         dnf -q -y install $PACKAGES
     fi
     echo "$PACKAGES" >"$installed"
+}
+
+configure_host() {
+    mkdir -p /etc/needrestart/conf.d /etc/logrotate.d
+    # Ubuntu restarts services after an unattended upgrade, which all core nodes may install at the same time.
+    # Source: https://discourse.ubuntu.com/t/44671 (as of 2026-12).
+    # shellcheck disable=SC2016 # Perl
+    echo '$nrconf{override_rc}{qr(^aether)} = 0;' >/etc/needrestart/conf.d/aether.conf
+    # The journal limits its own size, but rsyslog's copy is only rotated by age.
+    echo 'maxsize 500M' >/etc/logrotate.d/aether
 }
 
 open_port() { # protocol, port: some VM images have a host firewall
@@ -89,6 +106,7 @@ mount_data() {
 prepare() {
     mkdir -p "$DATA"
     mount_data
+    configure_host
     install_packages
     if [ "$ENGINE" = docker ]; then
         systemctl start docker.service
@@ -123,28 +141,65 @@ load_environment() {
 }
 
 pull() {
-    /bin/sh -eu "$ETC/login.sh" >/dev/null || log_host "cannot log in to the registry"
-    if ! "$ENGINE" pull --quiet "$IMAGE" >/dev/null; then
-        "$ENGINE" image inspect "$IMAGE" >/dev/null
+    timeout 120 /bin/sh -eu "$ETC/login.sh" >/dev/null || log_host "cannot log in to the registry"
+    if ! "$ENGINE" image inspect "$IMAGE" >/dev/null 2>&1; then
+        timeout 1800 "$ENGINE" pull --quiet "$IMAGE" >/dev/null
+    elif ! timeout 300 "$ENGINE" pull --quiet "$IMAGE" >/dev/null; then
         log_host "cannot pull $IMAGE, so the image on this machine is used"
     fi
+}
+
+# While a log service hangs, so does every command for a container that is starting or has exited, until Docker restarts.
+# Source: https://github.com/moby/moby/issues/53143 (as of 2026-12).
+on_container() {
+    timeout 20 "$ENGINE" container "$@" aether
+}
+
+remove_container() {
+    old_image=$(on_container inspect --format '{{.Image}}' 2>/dev/null) ||
+        [ $? != 124 ] || systemctl restart "$ENGINE" # 124 is a timeout
+    on_container rm --force >/dev/null 2>&1 || true
+}
+
+create_container() {
+    # Even in non-blocking mode, Google's driver starts no container without a response from its service.
+    if grep -qsE 'logging driver|status 124' "$RUN/error"; then
+        log_host "cannot reach the log service, so the container logs to the journal"
+        LOG_OPTIONS=--log-driver=journald
+    fi
+    # Netty unpacks its QUIC library into /tmp, and Docker mounts a tmpfs `noexec` by default.
+    # shellcheck disable=SC2086 # one word for each option
+    start_container --detach --name aether --network host --user 1000:1000 --read-only --tmpfs /tmp:exec \
+        --cap-drop ALL --security-opt no-new-privileges --ulimit nofile=65536:65536 \
+        --stop-timeout "$STOP_TIMEOUT_SECONDS" $LOG_OPTIONS --volume "$DATA:/data$VOLUME_OPTIONS" \
+        --env-file "$RUN/host" --env-file "$RUN/secrets" >/dev/null 2>"$RUN/error" && return 0
+    echo "status $?" >>"$RUN/error"
+    log_host "cannot start the container: $(cat "$RUN/error")"
+    return 1
+}
+
+# The engine's own `wait` fails when the engine restarts, although with `live-restore` the container keeps running.
+wait_for_container() {
+    pid=$(on_container inspect --format '{{.State.Pid}}')
+    while [ -d "/proc/$pid" ]; do
+        sleep 1
+    done
+    code=$(on_container wait)
+    log_host "the container ended with status $code: $(on_container logs --tail 1 2>&1)"
+    return "$code"
 }
 
 run() {
     umask 077
     mkdir -p "$DOCKER_CONFIG"
+    rm -f "$RUN"/variable-*
     /bin/sh -eu "$ETC/host.sh" >"$RUN/host"
     /bin/sh -eu "$ETC/secrets.sh" >"$RUN/secrets"
     pull
-    "$ENGINE" rm --force aether >/dev/null 2>&1 || true
-    # Netty unpacks its QUIC library into /tmp, and Docker mounts a tmpfs `noexec` by default.
-    start_container --detach --name aether --network host --user 1000:1000 --read-only --tmpfs /tmp:exec \
-        --cap-drop ALL --security-opt no-new-privileges --ulimit nofile=65536:65536 \
-        --stop-timeout "$STOP_TIMEOUT_SECONDS" --log-driver "$LOG_DRIVER" --volume "$DATA:/data$VOLUME_OPTIONS" \
-        --env-file "$RUN/host" --env-file "$RUN/secrets" >/dev/null
-    code=$("$ENGINE" wait aether) || code=1
-    log_host "the container ended with status $code"
-    [ "$code" = 0 ]
+    remove_container
+    create_container
+    "$ENGINE" image rm "$old_image" >/dev/null 2>&1 || true # it fails for an image that is in use
+    wait_for_container
 }
 
 stop() {

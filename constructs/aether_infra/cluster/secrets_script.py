@@ -8,14 +8,14 @@ from typing import Final
 from aether_infra.cluster.api_keys import KEY_VARIABLES
 
 PRINT_VARIABLE: Final = """\
-print_variable() { # NAME=value. An environment file cannot have a value with several lines
+print_variable() {
     if [ "$(printf %s "$1" | wc -l)" = 0 ]; then
         printf '%s\\n' "$1"
     else
         printf %s "$1" >"/run/aether/variable-${1%%=*}"
     fi
 }"""
-"""A shell function for a `secrets_script` whose secrets can have several lines, such as certificates."""
+"""A shell function that passes `NAME=value` to the container. Its environment file cannot hold several lines."""
 
 
 def secrets_script(
@@ -42,7 +42,8 @@ def secrets_script(
     lines += [PRINT_VARIABLE] if multiline else []
     for name in multiline:
         lines += [
-            f"value=$({read.format(references[name])})",
+            f"value=$({read.format(references[name])}; echo .)",  # the dot preserves trailing newlines
+            "value=${value%.}",
             f'print_variable "{name}=${{value:?{name} cannot be read}}"',
         ]
     if names := "|".join(sorted(wanted & set(generated))):

@@ -1,13 +1,13 @@
 # Shell functions for Compute Engine VMs.
 
 metadata() { # PATH: print a value from the instance metadata
-    curl -sf -H Metadata-Flavor:Google "http://metadata.google.internal/computeMetadata/v1/instance/$1"
+    curl -sSf -m 20 -H Metadata-Flavor:Google "http://metadata.google.internal/computeMetadata/v1/instance/$1"
 }
 access_token() { # print a token of the VM's service account
     metadata service-accounts/default/token | sed -n 's/.*"access_token" *: *"\([^"]*\)".*/\1/p'
 }
 secret() { # VERSION: print a secret version from Secret Manager
-    curl -sf -H "Authorization: Bearer $(access_token)" "https://secretmanager.googleapis.com/v1/$1:access" |
+    curl -sSf -m 20 -H "Authorization: Bearer $(access_token)" "https://secretmanager.googleapis.com/v1/$1:access" |
         sed -n 's/.*"data" *: *"\([^"]*\)".*/\1/p' | tr -- '-_' '+/' | base64 -d
 }
 variable() { # NAME VERSION: print NAME=value
