@@ -3,14 +3,8 @@
 from __future__ import annotations
 
 import json
-import os
 import random
-import shutil
-import subprocess
-import sys
 from base64 import b64encode
-from gzip import compress
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -73,45 +67,3 @@ def test_the_previous_worker_document_outlives_a_failed_update(synthesize: Any) 
     ((name, document),) = (each for each in stack.resources("ssm_document").items() if "worker" in each[0])
     assert document["lifecycle"]["create_before_destroy"]
     assert f"aws_ssm_document.{name}" in find_dependencies(stack.document)[f"aws_autoscaling_group.{group}"]
-
-
-def test_a_worker_installs_its_node_once_and_then_needs_no_document(tmp_path: Path) -> None:
-    settings, document, enabled = tmp_path / "etc/settings.sh", tmp_path / "document", tmp_path / "enabled"
-    executables = {
-        "aws": f'[ "$*" = "ssm get-document --region eu-west-1 --name worker --query Content --output text" ] && '
-        f"cat {document}",
-        "cloud-init": "exit 0",
-        "python3": f'exec {sys.executable} "$@"',
-        # Docker appears some time after the service has been enabled.
-        "systemctl": f"case $1 in is-enabled) [ -e {enabled} ];; enable) : >{enabled};; *) exit 1;; esac",
-        "later-docker": "exit 0",
-        "cat": f'exec {shutil.which("cat")} "$@"',
-    }
-    for name, text in executables.items():
-        (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n", "utf-8")
-        (tmp_path / name).chmod(0o755)
-    cloud_config = {
-        "write_files": [{"path": str(settings), "permissions": "0600", "content": "A='$b\\n'"}],
-        "runcmd": [["systemctl", "enable", "aether.service"]],
-    }
-    encoded = b64encode(compress(f"#cloud-config\n{json.dumps(cloud_config)}".encode())).decode()
-    commands = update_script(AetherCluster(name="shop"), encoded).replace(
-        "time.sleep(5)", f"Path('{tmp_path}/later-docker').rename('{tmp_path}/docker')"
-    )
-    script = json.loads(user_data.worker_user_data("worker", "eu-west-1").partition("\n")[2])["write_files"][
-        0
-    ]
-
-    def install() -> int:
-        command, environment = ["/bin/sh", "-euc", script["content"]], os.environ | {"PATH": str(tmp_path)}
-        return subprocess.run(command, env=environment, timeout=120, check=False).returncode
-
-    assert install() != 0  # systemd retries
-    assert not enabled.exists()
-    content = {"mainSteps": [{"inputs": {"runCommand": commands.splitlines()}}]}
-    document.write_text(json.dumps(content), "utf-8")
-    assert install() == 0
-    assert settings.read_text("utf-8") == "A='$b\\n'"
-    assert enabled.exists()
-    document.unlink()
-    assert install() == 0

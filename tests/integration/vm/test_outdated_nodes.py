@@ -25,6 +25,7 @@ compute = "vm"
 compartment_id = "ocid1.compartment.oc1..example"
 tenancy_id = "ocid1.tenancy.oc1..example"
 allowed_cidrs = []
+min_nodes = 4
 """
 # The image is in the account's registry, so the user data contains credentials, which are sensitive.
 DIGITALOCEAN = '[cloud.digitalocean]\ncompute = "vm"\nregistry_name = "acme"\n'

@@ -1,0 +1,62 @@
+"""The container image of a node: with the real JAR if `AETHER_NODE_JAR` names one, and otherwise with the fake."""
+
+from __future__ import annotations
+
+import io
+import os
+import shutil
+import tarfile
+from pathlib import Path
+
+from containers import FAKES, USER_ID
+
+from guests.guest import IMAGES
+from guests.network import Network
+
+NODE_JAR = os.environ.get("AETHER_NODE_JAR")
+FAKE_JAVA = """\
+#!/usr/bin/python3
+import ctypes, glob, runpy, shutil, sys, tempfile
+if "-jar" in sys.argv:
+    with tempfile.TemporaryDirectory() as directory:
+        ctypes.CDLL(shutil.copy(glob.glob("/usr/lib/*/libz.so.1")[0], directory))
+runpy.run_path("/app/aether-node.jar", run_name="__main__")
+"""
+"""Like Netty's `NativeLibraryLoader`, it unpacks a native library into the temporary directory and loads it."""
+
+
+def push_node_image(network: Network, image: str = "aether/node:1") -> None:
+    """Push an image with the user and the directories of `aether/docker/aether-node/Dockerfile` in Aether's source."""
+    layer = io.BytesIO()
+    with tarfile.open(fileobj=layer, mode="w") as archive:
+        archive.add(IMAGES / "container", ".")
+        _add(archive, "app")
+        _add(archive, "data")
+        _add(
+            archive,
+            "etc/passwd",
+            f"root:x:0:0::/:/bin/sh\naether:x:{USER_ID}:{USER_ID}::/home/aether:/bin/sh\n",
+        )
+        archive.add(Path(NODE_JAR or FAKES / "container_bin/java").resolve(), "app/aether-node.jar")
+        if NODE_JAR:
+            archive.dereference = True
+            archive.add(Path(shutil.which("java")).resolve().parents[1], "opt/java")
+        else:
+            _add(archive, "opt/java/bin/java", FAKE_JAVA)
+    settings = {
+        "Env": ["PATH=/opt/java/bin:/usr/bin", "JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1"],
+        "Labels": {"name": image},
+        "User": "aether",
+        "WorkingDir": "/app",
+    }
+    network.push(image, [layer.getvalue()], settings)
+
+
+def _add(archive: tarfile.TarFile, name: str, content: str = "") -> None:
+    """Add a file of the image's user, or without content a directory."""
+    entry = tarfile.TarInfo(name)
+    entry.type = tarfile.REGTYPE if content else tarfile.DIRTYPE
+    entry.uid = entry.gid = USER_ID
+    entry.mode = 0o755
+    entry.size = len(content)
+    archive.addfile(entry, io.BytesIO(content.encode()))
