@@ -222,13 +222,16 @@ def update_script(cluster: AetherCluster, cloud_config: str, guard: Mapping[str,
     script = strip_python_comments(read_script("update_machine.py"))
     arguments = [repr(cloud_config), repr(cluster.joined_command)]
     if guard:  # otherwise its code would only take room from the settings
-        script += strip_python_comments(read_script("update_guard.py"))
+        rule = "from aether_infra.cluster.quorum import blocking_nodes"
+        script += strip_python_comments(
+            read_script("update_guard.py").replace(rule, read_script("quorum.py"))
+        )
         arguments.append(f"lambda: must_wait({guard!r})")
     return f"python3 - <<'END'\n{script}update({', '.join(arguments)})\nEND\n"
 
 
 def quorum_check_command() -> list[str]:
-    """The command that prints, in a core node's container, the nodes that must be back before it may stop."""
+    """The command that prints, on a core node's VM, the state of each core node."""
     return ["sh", "-c", strip_comments(read_script("check-quorum.sh"))]
 
 
