@@ -70,6 +70,7 @@ class Guest:
         seed, disk = self.seed, self.directory / "disk"
         vendor_data = {"packages": list(seed.packages)} if seed.packages else {}
         contents = {
+            "etc/apt/apt.conf.d/guest": 'APT::Install-Recommends "false";\n',
             "etc/containers/containers.conf": "[containers]\npids_limit = 0\n",  # it may lack that controller
             "etc/hostname": seed.name,
             "etc/machine-id": f"{uuid.uuid4().hex}\n",
