@@ -44,13 +44,17 @@ test-slow: setup environments ## run the slow and integration tests, except thos
 test-all: setup environments ## run all tests, including the slow and integration tests
 	$(slow_pytest) -m "" $(ARGS)
 
+.PHONY: test-boot
+test-boot: setup .environments/guest/installed ## boot the user data of every VM type; needs root on Debian or Ubuntu
+	$(pytest) -m "not weekly" $(if $(AETHER_NODE_JAR),,-n 6) tests/integration/vm/test_boot*.py $(ARGS)
+
 .PHONY: test-previous
 test-previous: setup ## run the previous release's apps, documented programs and API tests against this version
 	python tools/previous_release.py -n auto $(ARGS)
 
 # Every test file that can use a real node reads NODE_JAR. Real nodes need the whole machine, so nothing runs in parallel.
 .PHONY: test-nodes
-test-nodes: setup ## run the tests with real Aether nodes; downloads the JAR unless AETHER_NODE_JAR is set
+test-nodes: setup .environments/guest/installed ## run the tests with real Aether nodes; downloads the JAR unless AETHER_NODE_JAR is set
 	jar=$${AETHER_NODE_JAR:-$$(python tools/download_node.py .environments/aether)} && \
 		AETHER_NODE_JAR=$$jar $(pytest) -m "" $$(grep -rlw --include 'test_*.py' -e NODE_JAR -e AETHER_NODE_JAR tests/*/) $(ARGS)
 
@@ -131,7 +135,7 @@ setup: .venv/installed node_modules/.package-lock.json ## install everything tha
 	touch $@
 
 .PHONY: environments
-environments: $(patsubst %,.environments/%/installed,cdktn oldest checkov) ## install CDK Terrain, the oldest bindings of CDKTF and checkov for their tests
+environments: $(patsubst %,.environments/%/installed,cdktn oldest checkov guest) ## install CDK Terrain, the oldest bindings, checkov and a VM image for their tests
 
 .environments/cdktn/installed: $(installation) | setup
 	$(uv) venv --quiet --clear $(@D)
@@ -151,6 +155,9 @@ environments: $(patsubst %,.environments/%/installed,cdktn oldest checkov) ## in
 	$(uv) venv --quiet --clear $(@D)
 	$(uv) pip install --quiet --python $(@D) checkov==3.3.30
 	touch $@
+
+.environments/guest/installed: $(wildcard tools/guest/*)
+	tools/guest/build.sh $(@D)
 
 node_modules/.package-lock.json: package.json package-lock.json .npmrc | .venv/installed
 	npm ci

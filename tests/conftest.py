@@ -39,6 +39,7 @@ LONGEST = (
     "provisioning/test_mistakes.py",
     "provisioning/test_remedies.py",
     "rollout/test_*.py",
+    "vm/test_boot.py",
     "azure/test_deployment.py",
     "oracle/test_deployment.py",
     "gcp/test_deployment.py",
