@@ -7,10 +7,11 @@ from contextlib import nullcontext
 from unittest.mock import Mock
 
 import pytest
+from attrs import evolve
 from deployed_cluster import Deployment
 
-from aether_infra.applications.observed import Membership
 from aether_infra.clouds import load_config
+from aether_infra.cluster.membership import Membership
 from aether_infra.errors import BlockedError
 from aether_infra.provisioning import degraded
 from aether_infra.provisioning.deploy import check_reviews
@@ -114,6 +115,12 @@ def test_replacing_or_resizing_a_vm_is_checked(
     deployed.create(case)
     observe(monkeypatch, 3, [1, 2])
     assert review(plan) == "node-3 is down, and the update would stop node-1"
+
+
+def test_a_first_deployment_can_replace_the_vms_whose_creation_failed(deployed: Deployment) -> None:
+    deployed.create("droplets", {"permitted": []})
+    changes = restart("digitalocean_droplet", actions="delete create").resource_changes
+    assert review(Plan([evolve(each, action_reason="replace_because_tainted") for each in changes])) == ""
 
 
 def test_nothing_is_queried_if_the_stack_checks_the_nodes_itself(deployed: Deployment) -> None:

@@ -17,12 +17,7 @@ from click.core import ParameterSource
 
 from aether_infra.applications.desired import Record, SharedState
 from aether_infra.applications.jars import read_files
-from aether_infra.applications.observed import (
-    Application,
-    describe,
-    read_desired,
-    read_membership,
-)
+from aether_infra.applications.observed import Application, describe, read_desired
 from aether_infra.applications.responses import Route
 from aether_infra.applications.transaction import START_SECONDS, Transaction, begin
 from aether_infra.cli.connection import Connection, connect, url_option
@@ -35,6 +30,7 @@ from aether_infra.operations.connection import READ_ROLES
 from aether_infra.progress import printable, report
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.executables import AccessError
+from aether_infra.remote.membership import read_membership
 from aether_infra.remote.tunnels import LOOPBACK
 
 NUMBERS: Final = frozenset({"Integer", "int", "Long", "long", "BigDecimal"})

@@ -14,8 +14,8 @@ from attrs import evolve, frozen
 
 from aether_infra.applications import observed, responses
 from aether_infra.applications.desired import SharedState, write_key
-from aether_infra.applications.observed import Membership
 from aether_infra.cluster.api_keys import Permission
+from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.saturation import describe_saturation
 from aether_infra.errors import AetherInfraError, CommandError, Remedy
 from aether_infra.operations.capacity import find_capacity_problems

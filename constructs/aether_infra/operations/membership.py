@@ -10,13 +10,14 @@ from typing import Final
 
 from attrs import evolve, field, frozen
 
-from aether_infra.applications.observed import Membership, read_membership
+from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP, blocking_nodes
 from aether_infra.operations.connection import open_api
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.management_api import ApiError, ManagementApi
+from aether_infra.remote.membership import read_membership
 from aether_infra.remote.nodes import MISSING, PlatformNode, add_missing_core_nodes
 from aether_infra.remote.tunnels import LOOPBACK
 

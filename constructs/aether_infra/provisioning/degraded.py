@@ -91,6 +91,8 @@ def _warning_on_failure() -> Iterator[None]:
 def _restarts_unchecked(change: ResourceChange) -> bool:
     if has_role(change.type, "checked_node"):
         return False
+    if change.action_reason == "replace_because_tainted":  # Its creation has failed.
+        return False
     if change.deletes:  # Droplets and Oracle VMs get a new size or new settings only with `-replace`.
         return change.creates
     return bool(change.differences.keys() & core_node_types()[change.type])
