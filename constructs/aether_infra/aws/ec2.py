@@ -156,7 +156,14 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
         self._core_ami_id = (
             self._ami_id or DataAwsSsmParameter(self, "ami", name=self.newest_ami).insecure_value
         )
-        self._rollout = Rollout(self, self.cluster, self.logs, user_data, self.instance_type)
+        self._rollout = Rollout(
+            self,
+            self.cluster,
+            self.logs,
+            user_data,
+            self.instance_type,
+            security_group=self.access.security_group,
+        )
         # An instance cannot change its CPU architecture: it would stay stopped.
         self._architecture_trigger = DataResource(
             self, "architecture", triggers_replace={"architecture": self.architecture}
@@ -202,9 +209,6 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
             lifecycle=TerraformResourceLifecycle(ignore_changes=["availability_zone"]),
             tags=tags,
         )
-        check = self._rollout.check_before(scope, node.id, after)
-        if node.index == 0:
-            self._first_nodes.append(check)
         instance = Instance(
             scope,
             "Resource",
@@ -232,7 +236,7 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
                 ignore_changes=["ami", "user_data", "user_data_base64"],
                 replace_triggered_by=[resource_address(self._architecture_trigger)],
             ),
-            depends_on=[*after, check],
+            depends_on=after,
             tags=tags,
         )
         add_protection(instance, protect=node.protect)
@@ -252,7 +256,10 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
             )
         self.core_instances[node.id] = instance
         self.volumes[node.id] = volume
-        return [self._rollout.add_node(scope, node.id, instance.id, attachment)]
+        check, wait = self._rollout.add_node(scope, node.id, instance, attachment=attachment, after=after)
+        if node.index == 0:
+            self._first_nodes.append(check)
+        return [wait]
 
     def _add_worker_group(self, after: Dependencies) -> AutoscalingGroup:
         cluster = self.cluster

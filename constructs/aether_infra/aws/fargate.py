@@ -331,7 +331,6 @@ class FargateCluster(AwsCluster):
     def _add_core_nodes(self) -> list[ITerraformDependable]:
         """Add the core nodes' services, and return the rollout gate invocation that waits for the last one."""
         cluster = self.cluster
-        # Each service depends on the rollout gate of the one before it.
         dependencies: list[ITerraformDependable] = [*self.execution_role.policies, *self.task_role.policies]
         dependencies += [
             *self.access.listeners,
@@ -340,42 +339,23 @@ class FargateCluster(AwsCluster):
         ]
         if self.file_system:
             dependencies += [*self.file_system.mount_targets, *self.file_system.security_group.rules]
-        subnet_ids = spread(cluster.node_ids, self.network.private_subnet_ids)
-        scopes = {node_id: Construct(self, node_id) for node_id in cluster.node_ids}
-        definitions = {
-            self.service_prefix + node_id: self._add_task_definition(scope, node_id).arn
-            for node_id, scope in scopes.items()
-        }
-        triggers = {
-            "security_group": self.access.security_group.id,
-            "target_groups": " ".join(group.arn for group in self.access.core_targets.values()),
-        }
-        check = self.rollout_gate.check_before_rollout(
-            definitions,
-            triggers={**triggers, "subnets": " ".join(subnet_ids.values())},
-            depends_on=dependencies,
+        for node_id, subnet_id in spread(cluster.node_ids, self.network.private_subnet_ids).items():
+            self.services[node_id] = self._add_core_node(node_id, subnet_id)
+        first, *_, last = self.rollout_gate.order_updates(
+            self.services, cluster=cluster, security_group=self.access.security_group, after=dependencies
         )
-        dependencies = [*dependencies, check]
-        for node_id, subnet_id in subnet_ids.items():
-            service = self._add_core_node(scopes[node_id], node_id, subnet_id, dependencies)
-            name = self.service_prefix + node_id
-            dependencies = [
-                self.rollout_gate.wait_for(service, name, triggers={**triggers, "subnet": subnet_id})
-            ]
-            self.services[node_id] = service
-        self._first_nodes += [check, self.services[cluster.node_ids[0]]]
-        self.execution_role.retain(until=dependencies)
-        return dependencies
+        self._first_nodes += [first, self.services[cluster.node_ids[0]]]
+        self.execution_role.retain(until=[last])
+        return [last]
 
-    def _add_core_node(
-        self, scope: Construct, node_id: str, subnet_id: str, dependencies: Sequence[ITerraformDependable]
-    ) -> EcsService:
+    def _add_core_node(self, node_id: str, subnet_id: str) -> EcsService:
+        scope = Construct(self, node_id)
         service = self._add_service(
             scope,
             node_id,
             [subnet_id],
             self.access.core_targets,
-            task_definition=self._task_definitions[node_id].arn,
+            task_definition=self._add_task_definition(scope, node_id).arn,
             launch_type="FARGATE",
             desired_count=1,
             # Stop the old task before the new one starts: two tasks must never share a node id.
@@ -383,7 +363,6 @@ class FargateCluster(AwsCluster):
             deployment_maximum_percent=100,
             availability_zone_rebalancing="DISABLED",
             service_registries={"registry_arn": self.domain.add_host(node_id).arn},
-            depends_on=dependencies,
         )
         add_protection(service, protect=self.protect and not self.cluster.is_retiring(node_id))
         assign_role(service, node_id)
