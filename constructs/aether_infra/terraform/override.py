@@ -11,7 +11,8 @@ from aether_infra.cluster.names import OVERRIDE_VARIABLE
 from aether_infra.terraform.tree import once_per_construct, stack_of
 
 HOW_TO_OVERRIDE: Final = (
-    f"apply once with TF_VAR_{OVERRIDE_VARIABLE}=true, or deploy with --allow-destructive"
+    f"apply once with TF_VAR_{OVERRIDE_VARIABLE}=true, or deploy with --allow-destructive "
+    f"(in a child module, set {OVERRIDE_VARIABLE} = true in its module block)"
 )
 OUTAGE_OVERRIDE: Final = f"To accept an outage instead, {HOW_TO_OVERRIDE}."
 DESCRIPTION: Final = "Accept that an Aether cluster loses its quorum or data. Set it for one apply only."
