@@ -9,6 +9,7 @@ import pytest
 from stack_order import find_dependencies
 from synthesis import synthesized_stacks
 
+from aether_infra.review.predict import predict_plans
 from configs import ROOT
 
 FARGATE, EC2 = "[cloud.aws]", '[cloud.aws]\ncompute = "ec2"'
@@ -22,10 +23,11 @@ def protected(stack: Any) -> set[str]:
 def test_the_gate_waits_again_whenever_ecs_replaces_a_task(synthesize: Any) -> None:
     """An additional target group redeploys each service, although its task definition is unchanged."""
     old, new = (
-        synthesize(config).resources("lambda_invocation")
+        synthesize(config).document
         for config in ("[cloud.aws]", '[cloud.aws]\nmanagement_cidrs = ["203.0.113.0/24"]')
     )
-    assert sum(old[name].get("triggers") != new[name].get("triggers") for name in old) == len(old) == 4
+    changes = predict_plans({"aws": old}, {"aws": new})["aws"].resource_changes
+    assert [each.creates for each in changes if each.type == "aws_lambda_invocation"] == [True] * 6
 
 
 @pytest.mark.parametrize(

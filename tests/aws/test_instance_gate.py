@@ -27,7 +27,7 @@ def ssm() -> Any:
         ("InvalidInstanceId absent Pending Success", nullcontext()),
         ("absent Pending Failed", pytest.raises(RuntimeError, match="node-1 has not joined")),
         ("Failed retry Failed Pending Success", nullcontext()),
-        ("absent " * 8, pytest.raises(TimeoutError, match="not registered")),
+        ("absent " * 9, pytest.raises(TimeoutError, match="not registered")),
     ],
 )
 def test_waits_until_the_association_succeeds_on_the_instance(

@@ -158,10 +158,8 @@ def test_an_existing_listener_and_ecs_cluster_are_not_modified(build: Build) -> 
     assert stack.only("lb_listener_rule")["listener_arn"] == LISTENER
     names = {each["name"] for each in stack.resources("ecs_service").values()}
     assert names == {"orders-node-1", "orders-node-2", "orders-node-3", "orders-workers"}
-    assert {each["triggers"].get("service") for each in stack.resources("lambda_invocation").values()} == {
-        None,  # before the first node
-        *names - {"orders-workers"},
-    }
+    events = "".join(each["input"] for each in stack.resources("lambda_invocation").values())
+    assert {name for name in names if f'"service":"{name}"' in events} == names - {"orders-workers"}
 
 
 def test_constructs_in_another_stack_do_not_depend_on_the_cluster(tmp_path: Path) -> None:

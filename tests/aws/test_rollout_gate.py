@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import ast
 import inspect
+import subprocess
+import sys
 
 import boto3
 import pytest
@@ -13,7 +15,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from aether_infra.aws import rollout_gate
-from aether_infra.aws.rollout import ACTIONS
+from aether_infra.aws.lambda_function import _write_archive
+from aether_infra.aws.rollout import ACTIONS, UNSCOPED_ACTIONS
 from aether_infra.aws.rollout_gate import RolloutError
 
 SIZES = [3, 5, 7]
@@ -65,8 +68,9 @@ def test_the_quorum_is_kept_if_another_core_node_has_failed() -> None:
     ecs = Ecs()
     ecs.form()
     ecs.update("node-3", joins_after=10**6)
-    with pytest.raises(RolloutError, match="restarting the next core node would lose the quorum"):
-        ecs.wait("node-1", ecs.update("node-1"))
+    ecs.wait("node-1", ecs.update("node-1"))
+    with pytest.raises(RolloutError, match="because node-3 has not rejoined"):
+        ecs.wait_before_rollout(next_service="node-2")
     assert ecs.healthy() == {"node-1", "node-2"}
 
 
@@ -85,7 +89,7 @@ def test_a_node_that_stays_down_stops_the_rollout_before_the_first_one() -> None
     ecs.form()
     definition = ecs.update("node-3", joins_after=10**6)
     event = {"task_definitions": {"node-3": definition}, "how_to_override": "Or override."}
-    with pytest.raises(RolloutError, match=r"because node-3 is down.* apply again. Or override."):
+    with pytest.raises(RolloutError, match=r"because node-3 has not rejoined.* apply again. Or override."):
         ecs.wait_before_rollout(**event)
     ecs.wait_before_rollout(**event, allow_destructive=True)
 
@@ -142,4 +146,14 @@ def test_the_permissions_match_the_api_calls() -> None:
         for node in ast.walk(ast.parse(inspect.getsource(rollout_gate)))
         if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute) and node.func.attr in methods
     }
-    assert calls == set(ACTIONS)
+    assert calls == {each for each in (*ACTIONS, *UNSCOPED_ACTIONS) if each.startswith("ecs:")}
+
+
+@pytest.mark.parametrize("module", ["rollout_gate", "instance_gate"])
+def test_a_function_finds_the_rule_in_its_archive(module: str) -> None:
+    archive = _write_archive(module)
+    program = f"import {module}; print({module}.blocking_nodes.__code__.co_filename)"
+    found = subprocess.check_output(
+        [sys.executable, "-c", program], env={"PYTHONPATH": archive}, text=True, timeout=120
+    )
+    assert found.startswith(archive)

@@ -159,6 +159,8 @@ def test_core_nodes_are_updated_one_at_a_time(config: Path, synthesize: Any) -> 
     for number in range(2, len(nodes) + 1):
         before, node = nodes[f"node-{number - 1}"], nodes[f"node-{number}"]
         (check,) = set(node["depends_on"]) & checks.keys()
+        if "_before-" in check:
+            (check,) = checks[check]["depends_on"]
         assert before["address"] in json.dumps(checks[check]), "the gate must wait for the previous node"
 
 

@@ -59,7 +59,7 @@ def test_the_handler_replaces_all_tasks_once_for_each_retirement(monkeypatch: py
         create_log_stream=lambda **request: streams.update({request["logStreamName"]: now()}),
         describe_log_streams=describe_streams,
     )
-    clients = {"ecs": ecs, "logs": logs, "lambda": SimpleNamespace(invoke=invoke)}
+    clients = {"ecs": ecs, "elbv2": None, "logs": logs, "lambda": SimpleNamespace(invoke=invoke)}
     monkeypatch.setattr(rollout_gate, "boto3", SimpleNamespace(client=lambda name, **_: clients[name]))
     monkeypatch.setattr(rollout_gate, "time", ecs)
     monkeypatch.setenv("CLUSTER", json.dumps(NODES))

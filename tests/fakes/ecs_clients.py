@@ -76,18 +76,13 @@ class Ecs:
         self.most_down = 0
 
     def wait(self, name: str, definition: str) -> None:
-        event = {
-            "cluster": "cluster",
-            "service": name,
-            "task_definition": definition,
-            "core_services": self.names,
-        }
+        event = {"cluster": "cluster", "service": name, "task_definition": definition}
         wait_for_node(event, self, self, timeout_seconds=880)
 
     def wait_before_rollout(self, **event: object) -> None:
-        wait_for_node(
-            {"cluster": "cluster", "core_services": self.names, **event}, self, self, timeout_seconds=880
-        )
+        current = {name: each[0]["taskDefinition"] for name, each in self.deployments.items()}
+        nodes = {"cluster": "cluster", "core_services": self.names, "task_definitions": current}
+        wait_for_node(nodes | event, self, self, timeout_seconds=880)
 
     # the module `time`
 
@@ -164,7 +159,8 @@ class RetiringEcs:
         return name != self.broken and self.now >= self.created[name] + 200
 
     def describe_services(self, services: list[str], **_: Any) -> Any:
-        return {"services": [{"deployments": [{}]} for _name in services]}
+        service = {"status": "ACTIVE", "deployments": [{"id": "1", "status": "PRIMARY"}]}
+        return {"services": [{"serviceName": name, **service} for name in services]}
 
     def list_tasks(self, **given: Any) -> Any:
         return {"taskArns": [given["serviceName"]]}
@@ -172,7 +168,11 @@ class RetiringEcs:
     def describe_tasks(self, tasks: list[str], **_: Any) -> Any:
         health = "HEALTHY" if self.is_healthy(tasks[0]) else "UNKNOWN"
         created_at = START + timedelta(seconds=self.created[tasks[0]])
-        return {"tasks": [{"lastStatus": "RUNNING", "healthStatus": health, "createdAt": created_at}]}
+        return {
+            "tasks": [
+                {"lastStatus": "RUNNING", "healthStatus": health, "createdAt": created_at, "startedBy": "1"}
+            ]
+        }
 
     def update_service(self, service: str, **_: Any) -> None:
         assert all(map(self.is_healthy, self.created)), "two core nodes would be down"

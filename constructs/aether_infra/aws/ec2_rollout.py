@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 from typing import Final
 
 from cdktf import Fn, ITerraformDependable, TerraformResourceLifecycle
+from cdktf_cdktf_provider_aws.instance import Instance
 from cdktf_cdktf_provider_aws.lambda_function import LambdaFunction
 from cdktf_cdktf_provider_aws.lambda_invocation import LambdaInvocation
 from cdktf_cdktf_provider_aws.ssm_association import SsmAssociation, SsmAssociationTargets
@@ -15,8 +15,10 @@ from constructs import Construct
 
 from aether_infra.aws.account import account_id, partition, region
 from aether_infra.aws.identity import Condition, ServiceRole, Statement
-from aether_infra.aws.lambda_function import add_function, invoke_gate
+from aether_infra.aws.lambda_function import add_function
 from aether_infra.aws.logs import Logs
+from aether_infra.aws.rollout_order import RolloutOrder, copy_arguments, restart_attributes
+from aether_infra.aws.security_group import SecurityGroup
 from aether_infra.aws.user_data import worker_user_data
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.machine import quorum_check_command, update_script
@@ -58,7 +60,14 @@ class Rollout:
     """An SSM document that installs or updates a core node, and a function that orders the nodes' updates."""
 
     def __init__(
-        self, scope: Construct, cluster: AetherCluster, logs: Logs, user_data: str, instance_type: str
+        self,
+        scope: Construct,
+        cluster: AetherCluster,
+        logs: Logs,
+        user_data: str,
+        instance_type: str,
+        *,
+        security_group: SecurityGroup,
     ) -> None:
         # A new name replaces the associations, which then run and wait again. That must happen for new settings, and
         # after Terraform has stopped an instance to change its type. A revert reuses the previous name, so the old
@@ -72,45 +81,48 @@ class Rollout:
             content=_document_content(cluster, user_data),
         )
         self._cluster = cluster
-        check = f"docker exec aether {shlex.join(quorum_check_command())}"
         self._check = SsmDocument(
             scope,
             "quorum-check",
             name=f"aether-{cluster.name}-quorum-check",
             document_type="Command",
-            content=_shell_document("check", check, CHECK_SECONDS),
+            content=_shell_document("check", quorum_check_command()[-1], CHECK_SECONDS),
         )
-        self._gate = _add_gate(Construct(scope, "rollout"), cluster.name, logs)
-
-    def check_before(
-        self, scope: Construct, node_id: str, after: Sequence[ITerraformDependable]
-    ) -> LambdaInvocation:
-        """Return a resource that completes once a node may be stopped. It updates the nodes that are down first."""
-        name = self._cluster.name
-        event = {
-            "node": node_id,
-            "tags": {each: {CLUSTER: name, NODE_ID: each} for each in self._cluster.node_ids},
-            "check": self._check.name,
-            "update": self._document.name,
-        }
-        triggers = {"document": self._document.name}
-        return invoke_gate(scope, "check", self._gate, event, triggers=triggers, depends_on=after)
+        gate = _add_gate(Construct(scope, "rollout"), cluster.name, logs)
+        self._order = RolloutOrder(gate, cluster, security_group)
 
     def add_node(
-        self, scope: Construct, node_id: str, instance_id: str, after: ITerraformDependable
-    ) -> LambdaInvocation:
-        """Run the document on an instance, and return a resource that completes once its node has joined."""
+        self,
+        scope: Construct,
+        node_id: str,
+        instance: Instance,
+        *,
+        attachment: ITerraformDependable,
+        after: Sequence[ITerraformDependable],
+    ) -> tuple[LambdaInvocation, LambdaInvocation]:
+        """Run the document on an instance. Returns the check that its node may stop, and the wait until it is back."""
+        tags = {each: {CLUSTER: self._cluster.name, NODE_ID: each} for each in self._cluster.node_ids}
+        check = self._order.add_check(
+            scope,
+            "check",
+            node_id=node_id,
+            arguments=copy_arguments(instance),
+            event={"node": node_id, "tags": tags, "check": self._check.name, "update": self._document.name},
+            after=after,
+            triggers={"document": self._document.name},
+        )
         association = SsmAssociation(
             scope,
             "joined",
             name=self._document.name,
-            targets=[SsmAssociationTargets(key="InstanceIds", values=[instance_id])],
+            targets=[SsmAssociationTargets(key="InstanceIds", values=[instance.id])],
             wait_for_success_timeout_seconds=UPDATE_SECONDS,
-            depends_on=[after],
+            lifecycle=TerraformResourceLifecycle(replace_triggered_by=restart_attributes(instance)),
+            depends_on=[attachment],
         )
-        event = {"node": node_id, "instance": instance_id, "association": association.association_id}
-        return LambdaInvocation(
-            scope, "gate", function_name=self._gate.function_name, input=encode_json(event)
+        event = {"node": node_id, "instance": instance.id, "association": association.association_id}
+        return check, self._order.add_wait(
+            scope, "gate", node_id=node_id, node=instance, check=check, event=event
         )
 
 

@@ -17,19 +17,21 @@ from constructs import Construct
 
 from aether_infra.aws.account import account_id, partition, region
 from aether_infra.aws.identity import Condition, ServiceRole, Statement
-from aether_infra.aws.lambda_function import add_function, invoke_gate
+from aether_infra.aws.lambda_function import add_function
 from aether_infra.aws.logs import Logs
-from aether_infra.terraform.strings import encode_json
+from aether_infra.aws.rollout_order import RolloutOrder, copy_arguments
+from aether_infra.aws.security_group import SecurityGroup
+from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.terraform.strings import encode_json, to_token
 
 ACTIONS: Final = ("ecs:DescribeServices", "ecs:DescribeTasks", "ecs:ListTasks", "ecs:UpdateService")
-"""The ECS actions that the function calls."""
+"""The actions that the function calls in its ECS cluster."""
+UNSCOPED_ACTIONS: Final = ("ecs:DescribeTaskDefinition", "elasticloadbalancing:DescribeTargetHealth")
+"""Those that IAM cannot restrict to a cluster."""
 
 
 class RolloutGate(Construct):
-    """A Lambda function that waits until an updated core node has rejoined the cluster.
-
-    Terraform invokes it after each core node's ECS service, and updates the next service only if it succeeds. It also
-    retries a deployment that failed in an earlier apply. If a core node is down, the function updates that one first.
+    """A Lambda function that Terraform invokes before and after it changes a core node: see `rollout_gate.py`.
 
     Args:
         name: the cluster's name, which prefixes the function's name.
@@ -55,13 +57,13 @@ class RolloutGate(Construct):
         self.ecs_cluster = ecs_cluster
         self.service_names = list(service_names)
         self._logs = logs
-        self._task_definitions: Mapping[str, str] = {}
         self._function_name = f"{name}-rollout-gate"
         self.role = ServiceRole(self, "role", name=f"{name}-rollout", service="lambda.amazonaws.com")
         read = Statement(
             "ReadCoreNodes", ACTIONS, ["*"], [Condition("ArnEquals", "ecs:cluster", [ecs_cluster.arn])]
         )
-        self.role.add_policy("read-core-nodes", [read, *logs.write_statements])
+        describe = Statement("DescribeCoreNodes", UNSCOPED_ACTIONS, ["*"])
+        self.role.add_policy("read-core-nodes", [read, describe, *logs.write_statements])
         self.function = add_function(
             self,
             "rollout_gate",
@@ -106,56 +108,44 @@ class RolloutGate(Construct):
             source_arn=rule.arn,
         )
 
-    def check_before_rollout(
+    def order_updates(
         self,
-        task_definitions: Mapping[str, str],
+        services: Mapping[str, EcsService],
         *,
-        triggers: Mapping[str, str],
-        depends_on: Sequence[ITerraformDependable],
-    ) -> LambdaInvocation:
-        """Wait until no core node is down, and return what the first core node's service must depend on.
+        cluster: AetherCluster,
+        security_group: SecurityGroup,
+        after: Sequence[ITerraformDependable],
+    ) -> list[LambdaInvocation]:
+        """Make Terraform change one service at a time, and return the function's invocations in order.
 
         Args:
-            task_definitions: the ARN of each service's task definition.
-            triggers: other values that make ECS replace a task when they change.
-            depends_on: what a task needs in order to start.
+            services: the services of the core nodes, by node id.
+            cluster: their cluster.
+            security_group: the security group of the nodes.
+            after: what a task needs in order to start.
         """
-        self._task_definitions = task_definitions
-        return self._invoke("before-rollout", {}, {**triggers, **task_definitions}, depends_on)
-
-    def wait_for(
-        self, service: EcsService, service_name: str, *, triggers: Mapping[str, str]
-    ) -> LambdaInvocation:
-        """Wait until a core node has rejoined after its service was created or updated.
-
-        Args:
-            service: the ECS service of the core node.
-            service_name: its name.
-            triggers: values other than the task definition that make ECS replace the task when they change.
-
-        Returns:
-            The invocation. The next core node's service must depend on it.
-        """
-        event = {"service": service_name, "task_definition": service.task_definition}
-        return self._invoke(service_name, event, {**triggers, **event}, [service])
-
-    def _invoke(
-        self,
-        id_: str,
-        event: Mapping[str, str],
-        triggers: Mapping[str, str],
-        depends_on: Sequence[ITerraformDependable],
-    ) -> LambdaInvocation:
-        cluster = {
+        order = RolloutOrder(self.function, cluster, security_group)
+        names = dict(zip(services, self.service_names, strict=True))
+        arguments = {names[node_id]: copy_arguments(service) for node_id, service in services.items()}
+        nodes = {
             "cluster": self.ecs_cluster.arn,
             "core_services": self.service_names,
-            "task_definitions": self._task_definitions,
+            "task_definitions": {
+                name: to_token(f"{each.reference}.task_definition") for name, each in arguments.items()
+            },
         }
-        return invoke_gate(
-            self,
-            id_,
-            self.function,
-            {**cluster, **event},
-            triggers=triggers,
-            depends_on=[*depends_on, *self.role.policies],
-        )
+        invocations: list[LambdaInvocation] = []
+        for node_id, service in services.items():
+            name = names[node_id]
+            check = order.add_check(
+                self,
+                f"before-{node_id}" if invocations else "before-rollout",
+                node_id=node_id,
+                arguments=arguments[name],
+                event={**nodes, "next_service": name},
+                after=invocations[-1:] or [*after, *self.role.policies],
+            )
+            event = {"cluster": nodes["cluster"], "service": name, "task_definition": service.task_definition}
+            wait = order.add_wait(self, name, node_id=node_id, node=service, check=check, event=event)
+            invocations += [check, wait]
+        return invocations

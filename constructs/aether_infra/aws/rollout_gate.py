@@ -1,8 +1,7 @@
-"""The rollout gate's Lambda function, which waits until a core node has rejoined its cluster.
+"""The rollout gate's Lambda function on Fargate. Terraform invokes it before and after it changes a core node.
 
-A core node's container health check passes once the node has joined. The function waits until the task of the new
-deployment is healthy, no older task remains, and stopping the next core node would not lose the quorum. Before the
-first node, it waits until none is down. It updates a node that it waits for first, because the update may be its fix.
+Before, it waits until the node may stop. It updates the nodes that are down first, because the update may be their fix.
+Afterwards, it waits until the task of the new deployment is healthy, and no older task remains.
 
 It also handles AWS's notice of a Fargate task retirement. AWS would stop the tasks without regard to the quorum, so the
 function replaces them first, one at a time.
@@ -17,7 +16,7 @@ import json
 import os
 import re
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from hashlib import sha256
 from typing import Any, Final
@@ -26,9 +25,14 @@ import boto3  # type: ignore[import-untyped]
 from botocore.config import Config  # type: ignore[import-untyped]
 from botocore.exceptions import BotoCoreError, ClientError  # type: ignore[import-untyped]
 
+from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP, blocking_nodes
+
 INTERVAL_SECONDS: Final = 5
 CONSISTENCY_SECONDS: Final = 60
 """ECS is eventually consistent, and may report the previous deployment for this long."""
+PROPAGATION_SECONDS: Final = 120
+"""A new IAM policy may deny access for this long."""
+SMALLEST_CLUSTER: Final = 3
 MARGIN_SECONDS: Final = 20
 """Time reserved before Lambda's timeout, so that the function can report what it was waiting for."""
 NEXT_STEP: Final = "Read the node's logs, fix the cause or revert the change, and apply again."
@@ -41,14 +45,14 @@ class RolloutError(Exception):
 
 
 def handler(event: Mapping[str, Any], context: Any) -> None:
-    """Wait for a core node after its ECS service was created or updated.
+    """Wait until a core node may stop or has rejoined, or handle an AWS Health event.
 
     Args:
-        event: either an AWS Health event, or an object with `cluster` (the ECS cluster's ARN), `service` (the core
-            node's service), `task_definition` (the ARN that it must run) and `core_services` (the services of all core
-            nodes, in rollout order). For an AWS Health event, the environment variable `CLUSTER` supplies `cluster`
-            and `core_services` as JSON. Before the first node, there is no `service`. `task_definitions` has the new
-            ARN of each service, `allow_destructive` skips the checks of the quorum, and `how_to_override` says so.
+        event: an AWS Health event, or an object with `cluster`, the ECS cluster's ARN. After a change, it also has the
+            node's `service` and the `task_definition` that it must run. Before a change, it has the `next_service`,
+            all `core_services` in rollout order, their new `task_definitions`, and `allow_destructive`, which skips
+            the check, as the sentence `how_to_override` says. For an AWS Health event, the environment variable
+            `CLUSTER` supplies `cluster` and `core_services` as JSON.
         context: the Lambda context.
 
     Raises:
@@ -57,11 +61,12 @@ def handler(event: Mapping[str, Any], context: Any) -> None:
     config = Config(connect_timeout=3, read_timeout=10, retries={"mode": "standard", "total_max_attempts": 3})
     timeout_seconds = context.get_remaining_time_in_millis() / 1000 - MARGIN_SECONDS
     ecs = boto3.client("ecs", config=config)
+    elb = boto3.client("elbv2", config=config)
     if event.get("source") != "aws.health":
-        wait_for_node(event, ecs, time, timeout_seconds)
+        wait_for_node(event, ecs, time, timeout_seconds, elb)
         return
     event = backdate_notice(event, boto3.client("logs", config=config), context.log_group_name)
-    if replace_oldest_task(event, json.loads(os.environ["CLUSTER"]), ecs, time, timeout_seconds):
+    if replace_oldest_task(event, json.loads(os.environ["CLUSTER"]), ecs, time, timeout_seconds, elb=elb):
         # Replacing all nodes takes longer than one invocation may run.
         name, payload = context.invoked_function_arn, json.dumps(event)
         boto3.client("lambda").invoke(FunctionName=name, InvocationType="Event", Payload=payload)
@@ -89,7 +94,13 @@ def backdate_notice(notice: Mapping[str, Any], logs: Any, log_group: str) -> Map
 
 
 def replace_oldest_task(
-    notice: Mapping[str, Any], nodes: Mapping[str, Any], ecs: Any, clock: Any, timeout_seconds: float
+    notice: Mapping[str, Any],
+    nodes: Mapping[str, Any],
+    ecs: Any,
+    clock: Any,
+    timeout_seconds: float,
+    *,
+    elb: Any = None,
 ) -> bool:
     """Wait until all core nodes are healthy, then replace one whose task is older than a retirement notice.
 
@@ -114,11 +125,13 @@ def replace_oldest_task(
         return False
     give_up_at = clock.monotonic() + timeout_seconds - CONSISTENCY_SECONDS
     while clock.monotonic() < give_up_at:
-        services = ecs.describe_services(cluster=cluster, services=names)["services"]
-        tasks = {name: find_tasks(ecs, cluster, name, "RUNNING") for name in names}
-        is_settled = all(len(service["deployments"]) == 1 for service in services)
-        if is_settled and all(len(found) == 1 and is_healthy(found[0]) for found in tasks.values()):
-            created_at, oldest = min((found[0]["createdAt"], name) for name, found in tasks.items())
+        # This is stricter than the rule, because a new task is no fix for a cluster without a quorum.
+        if set(Gate(nodes, ecs, elb, clock, timeout_seconds).observe().values()) == {UP}:
+            created_at, oldest = min(
+                (task["createdAt"], name)
+                for name in names
+                for task in find_tasks(ecs, cluster, name, "RUNNING")
+            )
             if created_at >= datetime.fromisoformat(notice["time"]):
                 return False
             ecs.update_service(cluster=cluster, service=oldest, forceNewDeployment=True)
@@ -128,146 +141,189 @@ def replace_oldest_task(
     raise RolloutError("Not all core nodes are healthy, so no task was replaced before its retirement.")
 
 
-def wait_for_node(event: Mapping[str, Any], ecs: Any, clock: Any, timeout_seconds: float) -> None:
-    """Poll until the next core node can be updated. `clock` is the `time` module, or a fake."""
-    started_at = clock.monotonic()
-    is_first = True
-    guard = QuorumGuard(event, ecs, clock)
-    while True:
-        elapsed = clock.monotonic() - started_at
-        is_back = "service" not in event
-        try:
-            if is_first and "service" in event:
-                retry_deployment(event, ecs)
-                is_first = False
-            waiting_for = check_node(event, ecs) if "service" in event else ""
-            is_back = not waiting_for
-            waiting_for = waiting_for or guard.check()
-        except RolloutError as error:
-            if elapsed > CONSISTENCY_SECONDS:
-                raise
-            waiting_for = str(error)
-        except (BotoCoreError, ClientError) as error:  # such as an IAM policy that has not propagated yet
-            waiting_for = str(error)
-        if not waiting_for:
-            return
-        print(waiting_for)  # noqa: T201 - Lambda writes it to the log
-        if elapsed + INTERVAL_SECONDS > timeout_seconds:
-            if is_back:
-                raise guard.stop(waiting_for)
-            raise RolloutError(
-                f"{event['service']} has not rejoined the cluster after {elapsed:.0f} seconds: {waiting_for}. "
-                f"The next core nodes were not changed. {NEXT_STEP}"
-            )
-        clock.sleep(INTERVAL_SECONDS)
+def wait_for_node(
+    event: Mapping[str, Any], ecs: Any, clock: Any, timeout_seconds: float, elb: Any = None
+) -> None:
+    """Handle an invocation by Terraform. `clock` is the `time` module, or a fake."""
+    gate = Gate(event, ecs, elb, clock, timeout_seconds)
+    if "service" in event:
+        gate.poll(lambda: gate.check_rejoined(event["service"], event["task_definition"]))
+    elif not event.get("allow_destructive"):
+        gate.poll(lambda: gate.check_may_stop(event.get("next_service", event["core_services"][0])))
 
 
-def retry_deployment(event: Mapping[str, Any], ecs: Any) -> None:
-    """Restart a deployment that failed in an earlier apply, because ECS launches no more tasks for it."""
-    response = ecs.describe_services(cluster=event["cluster"], services=[event["service"]])
-    for deployment in (each for service in response["services"] for each in service["deployments"]):
-        if (
-            deployment["status"] == "PRIMARY"
-            and deployment.get("rolloutState") == "FAILED"
-            and deployment["taskDefinition"] == event["task_definition"]
-        ):
-            ecs.update_service(cluster=event["cluster"], service=event["service"], forceNewDeployment=True)
+class Gate:
+    """The checks of one invocation. Each returns the reason to keep waiting, or an empty string."""
 
-
-def check_node(event: Mapping[str, Any], ecs: Any) -> str:
-    """Check the core node once.
-
-    Returns:
-        The reason to keep waiting; empty if it has rejoined.
-
-    Raises:
-        RolloutError: the deployment failed.
-    """
-    cluster, name = event["cluster"], event["service"]
-    primary = find_deployments(ecs, cluster, [name]).get(name)
-    if primary is None:
-        return "the service does not exist yet"
-
-    running, stopped = (find_tasks(ecs, cluster, name, status) for status in ("RUNNING", "STOPPED"))
-    if has_failed(primary):
-        reason = primary.get("rolloutStateReason", "") + last_stop(stopped, event["task_definition"])
-        raise RolloutError(f"The deployment of {name} failed: {reason}. {NEXT_STEP}")
-    if primary["taskDefinition"] != event["task_definition"]:
-        return f"the service still runs {primary['taskDefinition']}"
-    stopping = [task for task in stopped if task["lastStatus"] != "STOPPED"]
-    old = [task for task in (*running, *stopping) if task.get("startedBy") != primary["id"]]
-    new = [task for task in running if task not in old]
-    if old or not any(map(is_healthy, new)):
-        status = ", ".join(f"{task['lastStatus']} and {task.get('healthStatus', 'UNKNOWN')}" for task in new)
-        return f"the new task is {status or 'missing'}, {len(old)} old tasks are left{last_stop(stopped)}"
-    return ""
-
-
-class QuorumGuard:
-    """Decides whether the next core node may be stopped, and updates the nodes that are down first."""
-
-    def __init__(self, event: Mapping[str, Any], ecs: Any, clock: Any) -> None:
+    def __init__(
+        self, event: Mapping[str, Any], ecs: Any, elb: Any, clock: Any, timeout_seconds: float
+    ) -> None:
         self.event = event
+        self.cluster = event["cluster"]
         self.ecs = ecs
+        self.elb = elb
         self.clock = clock
-        self.updated_at: dict[str, float] = {}
+        self.timeout_seconds = timeout_seconds
+        self.deployed_at: dict[str, float] = {}
 
-    def check(self) -> str:
-        """The reason to keep waiting; empty if the next core node can be updated.
+    def poll(self, check: Callable[[], str]) -> None:
+        """Repeat a check until it passes."""
+        started_at = self.clock.monotonic()
+        while True:
+            elapsed = self.clock.monotonic() - started_at
+            advice = NEXT_STEP
+            try:
+                reason = check()
+            except (BotoCoreError, ClientError) as error:
+                reason = f"a request to AWS has failed: {error}"
+                advice = "Apply again."
+                if "AccessDenied" in reason and elapsed > PROPAGATION_SECONDS:
+                    advice = "Allow it in the permissions boundary or SCP of the rollout gate's role, and apply again."
+                    raise self.stop(reason, advice) from error
+            if not reason:
+                return
+            print(reason)  # noqa: T201 - Lambda writes it to the log
+            if elapsed + INTERVAL_SECONDS > self.timeout_seconds:
+                raise self.stop(reason, advice)
+            self.clock.sleep(INTERVAL_SECONDS)
 
-        Raises:
-            RolloutError: a node that was updated first has failed.
+    def check_may_stop(self, name: str) -> str:
+        """Check that a node may stop, and update the nodes that are in its way."""
+        services = self.find_services(self.event["core_services"])
+        if not find_primary(services.get(name)):
+            return ""  # Creating a service stops nothing.
+        definitions = self.event["task_definitions"]
+        for other in self.deployed_at:
+            if reason := self.check_rejoined(other, definitions[other]):
+                return reason
+        states = self.observe()
+        blocking = blocking_nodes(name, states)
+        for other in blocking:
+            if not find_primary(services.get(other)):
+                advice = (
+                    f"Terraform can create it only after it has restarted {name}, which needs the override."
+                )
+                raise self.stop(f"{other} has no service", advice)
+        for other in blocking:
+            if other not in self.deployed_at and not blocking_nodes(other, states):
+                self.deploy(services[other], definitions[other])
+                break
+        return f"{', '.join(blocking)} is down or unhealthy" if blocking else ""
+
+    def check_rejoined(self, name: str, definition: str) -> str:
+        """Check that a node runs a task definition, and has joined the cluster."""
+        service = self.find_services([name]).get(name)
+        primary = find_primary(service)
+        if not primary:
+            return f"{name} has no service yet"
+        if name not in self.deployed_at and primary["taskDefinition"] == definition:
+            self.deploy(service, definition)
+        elapsed = self.clock.monotonic() - self.deployed_at.setdefault(name, self.clock.monotonic())
+        running, stopped = (
+            find_tasks(self.ecs, self.cluster, name, status) for status in ("RUNNING", "STOPPED")
+        )
+        if has_failed(primary) or primary["taskDefinition"] != definition:
+            cause = primary.get("rolloutStateReason", "") + last_stop(stopped, definition)
+            if has_failed(primary) and elapsed > CONSISTENCY_SECONDS:
+                raise self.stop(f"the deployment of {name} failed: {cause}", NEXT_STEP)
+            return f"{name} does not run {definition}: {cause}"
+        stopping = [task for task in stopped if task["lastStatus"] != "STOPPED"]
+        old = [task for task in (*running, *stopping) if task.get("startedBy") != primary["id"]]
+        new = [task for task in running if task not in old]
+        if not old and any(map(is_healthy, new)):
+            return ""
+        status = ", ".join(f"{task['lastStatus']} and {task.get('healthStatus', 'UNKNOWN')}" for task in new)
+        return (
+            f"{name} has not rejoined the cluster: its new task is {status or 'missing'}, "
+            f"{len(old)} old tasks are left{last_stop(stopped)}"
+        )
+
+    def deploy(self, service: Any, definition: str) -> None:
+        """Start a task, unless ECS is doing so. ECS launches no more tasks for a deployment that has failed."""
+        name = service["serviceName"]
+        primary = find_primary(service)
+        changes: dict[str, Any] = {}
+        if primary["taskDefinition"] != definition:
+            changes["taskDefinition"] = definition
+        if service.get("desiredCount") == 0:
+            changes["desiredCount"] = 1
+        if changes or has_failed(primary):
+            self.ecs.update_service(cluster=self.cluster, service=name, forceNewDeployment=True, **changes)
+        self.deployed_at[name] = self.clock.monotonic()
+
+    def observe(self) -> dict[str, str]:
+        """The state of each core node that the running cluster expects."""
+        names = self.event["core_services"]
+        services = self.find_services(names)
+        states = {name: self.observe_node(services.get(name)) for name in names}
+        created = max((names.index(name) + 1 for name in services), default=0)
+        if created < SMALLEST_CLUSTER:  # The first deployment has not reached the other nodes.
+            return states | dict.fromkeys(names[created:], DOWN)
+        if created < len(names):  # The cluster grows, or its last services were deleted long ago.
+            running = filter(None, map(find_primary, services.values()))
+            names = names[: max(created, min(map(self.read_cluster_size, running), default=0))]
+        return {name: states[name] for name in names}
+
+    def observe_node(self, service: Any) -> str:
+        """The state of a service's node."""
+        primary = find_primary(service)
+        if not primary:
+            return UNKNOWN
+        tasks = find_tasks(self.ecs, self.cluster, service["serviceName"], "RUNNING")
+        if all(task["lastStatus"] != "RUNNING" or task.get("healthStatus") == "UNHEALTHY" for task in tasks):
+            return DOWN
+        has_joined = all(is_healthy(task) and task.get("startedBy") == primary["id"] for task in tasks)
+        return UP if has_joined and self.is_serving(service, tasks[0]) else UNKNOWN
+
+    def is_serving(self, service: Any, task: Any) -> bool:
+        """Whether a task passes the checks of its load balancers, if it has any.
+
+        ECS keeps reporting a task as healthy after its node is cut off, or after its agent has disconnected.
         """
-        cluster, names = self.event["cluster"], self.event["core_services"]
-        position = names.index(self.event["service"]) + 1 if "service" in self.event else 0
-        if position == len(names) or self.event.get("allow_destructive"):
-            return ""
-        deployments = find_deployments(self.ecs, cluster, names)
-        healthy = {
-            name
-            for name in deployments
-            if any(map(is_healthy, find_tasks(self.ecs, cluster, name, "RUNNING")))
-        }
-        down = [name for name in deployments if name not in healthy]
-        spare = len(healthy) - (len(deployments) // 2 + 1)
-        if not down or names[position] not in healthy or spare < 0 or (spare > 0 and position > 0):
-            return ""
-        for name in down:
-            self.update_first(name, deployments[name])
-        risk = "lose the quorum" if spare == 0 else "take a second one down"
-        return f"{', '.join(down)} is down: restarting the next core node would {risk}"
+        for balancer in service.get("loadBalancers", ()):
+            address = task["containers"][0]["networkInterfaces"][0]["privateIpv4Address"]
+            target = {"Id": address, "Port": balancer["containerPort"]}
+            try:
+                found = self.elb.describe_target_health(
+                    TargetGroupArn=balancer["targetGroupArn"], Targets=[target]
+                )
+            except ClientError as error:
+                # This update may have deleted the group. A permissions boundary for 0.8.0 may not allow the request.
+                if error.response["Error"]["Code"] not in {"TargetGroupNotFound", "AccessDenied"}:
+                    raise
+                print(error)  # noqa: T201 - Lambda writes it to the log
+                continue
+            # A group is unused if it has no listener.
+            if found["TargetHealthDescriptions"][0]["TargetHealth"]["State"] not in {"healthy", "unused"}:
+                return False
+        return True
 
-    def update_first(self, name: str, deployment: Mapping[str, Any]) -> None:
-        """Deploy the new task definition to a node that is down, once."""
-        cluster, definition = self.event["cluster"], self.event.get("task_definitions", {}).get(name)
-        if name in self.updated_at:
-            if (
-                has_failed(deployment)
-                and self.clock.monotonic() - self.updated_at[name] > CONSISTENCY_SECONDS
-            ):
-                cause = last_stop(find_tasks(self.ecs, cluster, name, "STOPPED"), definition)
-                raise self.stop(f"{name} is down. It was updated first, and its deployment failed{cause}")
-        elif definition and (deployment["taskDefinition"] != definition or has_failed(deployment)):
-            self.ecs.update_service(
-                cluster=cluster, service=name, taskDefinition=definition, forceNewDeployment=True
-            )
-            self.updated_at[name] = self.clock.monotonic()
+    def read_cluster_size(self, deployment: Any) -> int:
+        """The number of core nodes that a deployment's node expects."""
+        found = self.ecs.describe_task_definition(taskDefinition=deployment["taskDefinition"])[
+            "taskDefinition"
+        ]
+        (node,) = (each for each in found["containerDefinitions"] if each["name"] == "aether")
+        return next(int(each["value"]) for each in node["environment"] if each["name"] == "CORE_MAX")
 
-    def stop(self, reason: str) -> RolloutError:
+    def find_services(self, names: list[str]) -> dict[str, Any]:
+        """The services by name, including those that were deleted recently."""
+        found = self.ecs.describe_services(cluster=self.cluster, services=names)["services"]
+        return {service["serviceName"]: service for service in found}
+
+    def stop(self, reason: str, advice: str) -> RolloutError:
         """The error that stops the rollout."""
         override = self.event.get("how_to_override", "")
-        return RolloutError(f"The update has stopped, because {reason}. {NEXT_STEP} {override}")
+        return RolloutError(
+            f"The update has stopped, because {reason}. Later nodes were not changed. {advice} {override}".strip()
+        )
 
 
-def find_deployments(ecs: Any, cluster: str, services: list[str]) -> dict[str, dict[str, Any]]:
-    """The newest deployment of each service that exists."""
-    found = ecs.describe_services(cluster=cluster, services=services)["services"]
-    return {
-        service["serviceName"]: deployment
-        for service in found
-        for deployment in service["deployments"]
-        if service["status"] == "ACTIVE" and deployment["status"] == "PRIMARY"
-    }
+def find_primary(service: Any) -> Any:
+    """The newest deployment of a service; None if the service does not exist."""
+    if not service or service["status"] != "ACTIVE":
+        return None
+    return next((each for each in service["deployments"] if each["status"] == "PRIMARY"), None)
 
 
 def has_failed(deployment: Mapping[str, Any]) -> bool:

@@ -46,8 +46,9 @@ from aether_infra.cluster.machine import cloud_config, fetch_supervisor, quorum_
 from aether_infra.cluster.markers import MANAGEMENT
 from aether_infra.config.cloud import ScalingConfig
 from aether_infra.terraform.addresses import Port
-from aether_infra.terraform.builtin import DataResource
+from aether_infra.terraform.builtin import DataResource, resource_address
 from aether_infra.terraform.cluster_construct import ComputeType
+from aether_infra.terraform.final_arguments import META_ARGUMENTS, FinalArguments
 from aether_infra.terraform.override import OUTAGE_OVERRIDE, allows_destructive
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.roles import assign_role
@@ -408,11 +409,11 @@ class VmCluster(AzureCluster, VmClusterConstruct[VirtualMachine, LinuxVirtualMac
         )
         add_protection(vm.machine, protect=node.protect)
         # The command also runs after the changes for which Azure stops a VM.
-        settings = self.settings
-        hardware = f"{settings.vm_size} {self._data_volume_gib} {settings.host_encryption}"
-        revision = Fn.sha256(
-            Fn.join(" ", [self._core_user_data, hardware, settings.disk_encryption_set_id or "-"])
-        )
+        hardware = [
+            FinalArguments(each, "hardware", each, _select_hardware) for each in (vm.machine, vm.disk)
+        ]
+        values = to_token(f"jsonencode([{', '.join(each.reference for each in hardware)}])")
+        revision = Fn.sha256(Fn.join(" ", [self._core_user_data, values]))
         self._updates[node.id] = self._add_update(
             vm, vm, [vm.attachment, *after], revision=revision, guard=self._guard
         )
@@ -429,7 +430,10 @@ class VmCluster(AzureCluster, VmClusterConstruct[VirtualMachine, LinuxVirtualMac
         """Add a second round of updates, which fails if a core node is still down."""
         if not self._guard:
             return after
-        error = f"Start its VM, or see `journalctl --unit aether` on it, and apply again. {OUTAGE_OVERRIDE}"
+        error = (
+            "Start that VM, or see `journalctl --unit aether` on it. Fix the cause or revert the change, and apply "
+            f"again. {OUTAGE_OVERRIDE}"
+        )
         guard = {**self._guard, "error": error}
         for node_id, vm in self.core_instances.items():
             # It follows every run of the first command, also one that reverts to the revision of its own last run.
@@ -450,7 +454,14 @@ class VmCluster(AzureCluster, VmClusterConstruct[VirtualMachine, LinuxVirtualMac
         # Terraform retries a failed creation, but not a failed update. So each revision replaces the command: it reads
         # the VM's id from this output, which is unknown whenever the input changes.
         trigger = DataResource(
-            scope, "settings", input={"machine": vm.machine.id, "revision": revision}, depends_on=after
+            scope,
+            "settings",
+            input={"machine": vm.machine.id, "revision": revision},
+            # Terraform also stops a VM to undo a resize that was made outside it.
+            lifecycle=TerraformResourceLifecycle(
+                replace_triggered_by=[f"{resource_address(vm.machine)}.size"]
+            ),
+            depends_on=after,
         )
         return VirtualMachineRunCommand(
             scope,
@@ -470,6 +481,15 @@ class VmCluster(AzureCluster, VmClusterConstruct[VirtualMachine, LinuxVirtualMac
             ),
             depends_on=after,
         )
+
+
+def _select_hardware(block: dict[str, Any]) -> dict[str, Any]:
+    """The arguments of a VM or its disk whose change can make Azure stop the VM."""
+    return {
+        name: value
+        for name, value in block.items()
+        if name not in {*META_ARGUMENTS, *FORCE_REPLACEMENT, "tags", "zone"}
+    }
 
 
 def _find_image_problems(vm_image: str | None) -> Iterator[str]:

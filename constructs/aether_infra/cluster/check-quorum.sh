@@ -1,21 +1,29 @@
-# Print the core nodes that are down, if this node must not be stopped before they are back. It runs in the container.
-#
-# It prints nothing if this node is down itself, or if the cluster has no quorum to lose.
+# Observe the core nodes from one of their VMs, for `quorum.py`. Each line is a node id, or `self`, and its state.
+# The script fails if it cannot tell whether this node runs.
 
+container=''
+if command -v docker >/dev/null; then container=$(timeout 20 docker ps --quiet --filter 'name=^aether$') || exit; fi
+if [ -z "$container" ]; then
+    echo self down
+    exit
+fi
+
+timeout 90 docker exec --interactive aether sh <<'CONTAINER'
 unset http_proxy
-is_up() { # host
+observe() { # host
+    # Supervisors before 0.7.0, and those of an Aether with an unknown API, publish only `serving`.
     for flag in member serving; do
-        if timeout 3 wget -q -O /dev/null "http://$1:$HEALTH_PORT/$flag" 2>/dev/null; then return 0; fi
+        error=$(LC_ALL=C timeout 3 wget -O /dev/null "http://$1:$HEALTH_PORT/$flag" 2>&1) && echo up && return
+        case $error in
+        *' 404'*) ;;
+        *refused*) if [ "$1" = 127.0.0.1 ]; then echo unknown && return; fi ;; # its VM runs no container
+        *) echo unknown && return ;;
+        esac
     done
-    return 1
+    echo down
 }
-
-is_up 127.0.0.1 || exit 0
-size=0
-up=0
-down=''
+echo "self $(observe 127.0.0.1)"
 for peer in $(echo "$CLUSTER_PEERS" | tr , '\n' | head -n "$CORE_MAX"); do
-    size=$((size + 1))
-    if is_up "$(echo "$peer" | cut -d : -f 2)"; then up=$((up + 1)); else down="$down ${peer%%:*}"; fi
+    if [ "${peer%%:*}" != "$NODE_ID" ]; then echo "${peer%%:*} $(observe "$(echo "$peer" | cut -d : -f 2)")"; fi
 done
-if [ "$up" -gt $((size / 2)) ]; then echo "$down"; fi
+CONTAINER

@@ -1,34 +1,44 @@
 # ruff: noqa: S603, T201 - it runs system commands, and its output is the log
-"""Keep a working node running while another core node is down. It is appended to `update_machine.py` where needed."""
+"""Keep a node running while another core node is not up. Where needed, it is appended to `update_machine.py`."""
 
 import os
-import shutil
 import subprocess
 import sys
 import time
 from typing import Any
 
+from aether_infra.cluster.quorum import blocking_nodes
+
 PEER_CHECKS = 12
-"""How often to look for core nodes that are down. One that has just restarted may need a moment."""
+"""How often to check the core nodes. One that has just restarted may need a moment."""
 
 
 def must_wait(guard: dict[str, Any]) -> bool:
     """Whether the update must wait for other core nodes.
 
     Args:
-        guard: `command` prints the core nodes that are down, and `node_ids` lists the ones that count. With `error`,
-            the script exits with that message instead of skipping the update.
+        guard: `command` runs `check-quorum.sh`, and `node_ids` lists the nodes that the update keeps. With `error`,
+            the script exits with that advice instead of skipping the update.
     """
-    if os.environ.get("ALLOW_DESTRUCTIVE") == "true" or not shutil.which("docker"):
+    if os.environ.get("ALLOW_DESTRUCTIVE") == "true":
         return False
     for _ in range(PEER_CHECKS):
-        check = ["docker", "exec", "aether", *guard["command"]]
-        printed = subprocess.run(check, check=False, capture_output=True, text=True).stdout.split()
-        down = ", ".join(node_id for node_id in guard["node_ids"] if node_id in printed)
-        if not down:
+        problem = find_problem(guard)
+        if not problem:
             return False
         time.sleep(5)
     if "error" in guard:
-        sys.exit(f"This node was not restarted, because {down} is down. {guard['error']}")
-    print(f"{down} is down, and is updated first")
+        sys.exit(f"This node was not restarted, because {problem}. {guard['error']}")
+    print(f"This node is updated later, because {problem}")
     return True
+
+
+def find_problem(guard: dict[str, Any]) -> str:
+    """Why this node may not stop; empty if it may."""
+    check = subprocess.run(guard["command"], check=False, capture_output=True, text=True)
+    if check.returncode:
+        return f"the check on this VM has failed ({check.stderr.strip() or 'Docker does not respond'})"
+    observed = map(str.split, check.stdout.splitlines())
+    states = {node: state for node, state in observed if node in ["self", *guard["node_ids"]]}
+    blocking = blocking_nodes("self", states)
+    return f"{', '.join(blocking)} is down or unreachable" if blocking else ""

@@ -8,10 +8,13 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 from hashlib import sha256
-from typing import Any
+from typing import Any, Final
 
 from cdktf import DefaultTokenResolver, StringConcat, TerraformElement, TerraformResource, Tokenization
 from constructs import Construct
+
+META_ARGUMENTS: Final = ("//", "connection", "depends_on", "lifecycle", "provider", "provisioner", "timeouts")
+"""The keys of a block that do not describe the resource itself."""
 
 
 class FinalArguments(TerraformElement):
@@ -21,7 +24,7 @@ class FinalArguments(TerraformElement):
         self, scope: Construct, id_: str, resource: TerraformResource, select: Callable[[dict[str, Any]], Any]
     ) -> None:
         super().__init__(scope, id_, "local")
-        self._resource = resource
+        self.resource = resource
         self._select = select
 
     @property
@@ -31,7 +34,7 @@ class FinalArguments(TerraformElement):
 
     def to_terraform(self) -> Any:
         """The block in Terraform JSON."""
-        (blocks,) = self._resource.to_terraform()["resource"].values()
+        (blocks,) = self.resource.to_terraform()["resource"].values()
         (block,) = blocks.values()
         return {"locals": {self.friendly_unique_id: self._detach(self._select(block))}}
 

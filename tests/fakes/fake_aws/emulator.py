@@ -293,5 +293,5 @@ if __name__ == "__main__":
     traffic.install()
     os.environ.setdefault("MOTO_PORT", sys.argv[1])
     application = Replay(DomainDispatcherApplication(create_backend_app))
-    application = with_fault_api(application, tasks.find_up_nodes, instances.find_up_nodes)
+    application = with_fault_api(application, tasks.describe_nodes, instances.describe_nodes)
     run_simple("127.0.0.1", int(sys.argv[1]), application, threaded=True)

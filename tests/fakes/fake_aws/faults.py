@@ -1,27 +1,61 @@
-"""Makes core nodes fail: `/_faults` returns the `CoreFaults` and the nodes that are up, and POST changes them."""
+"""Makes core nodes fail: `/_faults` returns the `NodeFaults` and the nodes, and POST changes the faults."""
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
-from attrs import asdict
-from core_faults import CoreFaults
+from attrs import asdict, define, field
+from moto.core.exceptions import JsonRESTError
 from werkzeug import Request, Response
 
-FAULTS = CoreFaults()
+QUORUM = 2
+"""Of the three core nodes that these tests run."""
 
 
-def with_fault_api(application: Any, *finders: Callable[[], list[str]]) -> Any:
-    """Add the route to the emulator. Each finder lists the nodes of one compute type that are up."""
+@define
+class NodeFaults:
+    """The failures that a test has planned, and the stops that have cost the quorum."""
+
+    faults: dict[str, str] = field(factory=dict)
+    """The `Fault` of each node that has one: see `update_sequences.py`."""
+    fails_next: str = ""
+    """A node that crashes as soon as another one is stopped."""
+    interrupt_at: str = ""
+    """The node whose update is rejected, which ends an apply between that node's check and its restart."""
+    losses: list[str] = field(factory=list)
+
+    def has(self, node: str, *faults: str) -> bool:
+        return self.faults.get(node) in faults
+
+    def interrupt(self, node: str) -> None:
+        if node == self.interrupt_at:
+            raise JsonRESTError("ValidationException", "interrupted")
+
+    def stop(self, node: str, up: Collection[str], *, has_new_settings: bool) -> None:
+        """Record that a node is stopped, while the nodes in `up` vote."""
+        if node in up and len(up) == QUORUM:
+            self.losses.append(node)
+        if self.has(node, "crash") or (has_new_settings and self.has(node, "crash-loop")):
+            del self.faults[node]
+        if self.fails_next not in {"", node}:
+            self.faults[self.fails_next] = "crash"
+            self.fails_next = ""
+
+
+FAULTS = NodeFaults()
+
+
+def with_fault_api(application: Any, *describers: Callable[[], dict[str, Any]]) -> Any:
+    """Add the route to the emulator. Each describer returns the core nodes of one compute type."""
 
     def respond(environment: Any, start_response: Any) -> Any:
         if environment["PATH_INFO"] != "/_faults":
             return application(environment, start_response)
         for name, value in json.loads(Request(environment).get_data() or "{}").items():
             setattr(FAULTS, name, value)
-        body = {**asdict(FAULTS), "up": [node for find in finders for node in find()]}
-        return Response(json.dumps(body))(environment, start_response)
+        nodes = {name: node for describe in describers for name, node in describe().items()}
+        return Response(json.dumps({**asdict(FAULTS), "nodes": nodes}))(environment, start_response)
 
     return respond

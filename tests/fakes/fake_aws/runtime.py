@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import io
 import json
+import os
+import threading
 import time
 import zipfile
 from fnmatch import fnmatch
@@ -21,10 +23,13 @@ from moto.iam.models import iam_backends
 from fake_aws.rules import FUNCTION_HEADER, RejectedError, rule
 from fake_aws.tasks import TASKS
 
-IAM_SECONDS = 3
-"""Time until a new policy or service-linked role has propagated: /IAM/latest/UserGuide/troubleshoot.html."""
-SPEED = 10
+SPEED = int(os.environ.get("FAKE_AWS_FUNCTION_SPEED", "10"))
 """The factor by which a function's sleeps are shortened."""
+IAM_SECONDS = 30 / SPEED
+"""Time until a new policy or service-linked role has propagated: /IAM/latest/UserGuide/troubleshoot.html."""
+SESSION = boto3.Session("test", "test")
+"""Shared, because a session loads each service's model again. It is not thread-safe."""
+SESSION_LOCK = threading.Lock()
 CREATED_AT: dict[str, float] = {}
 """When each role started to propagate."""
 
@@ -67,7 +72,8 @@ def connect(function: Any, url: str, service: str) -> Any:
         if not has_propagated or not any(fnmatch(action, each) for each in allowed):
             raise ClientError({"Error": {"Code": "AccessDeniedException", "Message": action}}, model.name)
 
-    client = boto3.Session("test", "test", region_name=function.region).client(service, endpoint_url=url)
+    with SESSION_LOCK:
+        client = SESSION.client(service, region_name=function.region, endpoint_url=url)
     client.meta.events.register("before-call.*.*", authorize)
     headers = {"x-moto-account-id": function.account_id, FUNCTION_HEADER: function.function_name}
     client.meta.events.register("before-call.*.*", lambda params, **_: params["headers"].update(headers))

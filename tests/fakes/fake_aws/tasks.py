@@ -8,12 +8,14 @@ from __future__ import annotations
 import os
 import time
 from datetime import UTC, datetime
+from ipaddress import IPv4Address
 from typing import Any
 from uuid import uuid4
 
 from attrs import define, field
 from moto.core.responses import ActionResult
 from moto.ecs.responses import EC2ContainerServiceResponse as Ecs
+from moto.elbv2.responses import ELBV2Response
 from moto.secretsmanager.models import secretsmanager_backends
 
 from fake_aws.faults import FAULTS
@@ -55,6 +57,14 @@ class Task:
         return f"{self.service.cluster_arn.replace(':cluster/', ':task/')}/{self.id}"
 
     @property
+    def address(self) -> str:
+        return str(IPv4Address("10.0.0.0") + int(self.id[:6], 16))
+
+    @property
+    def is_up(self) -> bool:
+        return self.runs and not FAULTS.has(self.service.name, "cut-off")
+
+    @property
     def failed(self) -> bool:
         return bool(self.failure) and time.monotonic() > self.ready_at
 
@@ -72,7 +82,7 @@ class Task:
         return (
             not self.is_stopped
             and time.monotonic() > self.ready_at
-            and self.service.name not in FAULTS.failed
+            and not FAULTS.has(self.service.name, "crash", "crash-loop")
         )
 
     @property
@@ -96,7 +106,14 @@ class Task:
             "lastStatus": "RUNNING" if self.runs else "STOPPED" if self.is_stopped else "PENDING",
             "healthStatus": "HEALTHY" if healthy else "UNKNOWN",
             "enableExecuteCommand": bool(getattr(self.service, "enable_execute_command", False)),
-            "containers": [{"name": each["name"], "runtimeId": f"{self.id}-1"} for each in containers],
+            "containers": [
+                {
+                    "name": each["name"],
+                    "runtimeId": f"{self.id}-1",
+                    "networkInterfaces": [{"privateIpv4Address": self.address}],
+                }
+                for each in containers
+            ],
             "stoppedReason": (self.failure or "Stopped by the scheduler") if self.is_stopped else None,
         }
 
@@ -123,7 +140,40 @@ def current_tasks(ecs: Any) -> list[Task]:
 
 def find_up_nodes() -> list[str]:
     """The core nodes that run, in all accounts and regions."""
-    return [task.service.name for task in TASKS if task.runs and task.service.name.startswith("node-")]
+    return [task.service.name for task in TASKS if task.is_up and task.service.name.startswith("node-")]
+
+
+def describe_nodes() -> dict[str, Any]:
+    """The core nodes, for `faults.py`."""
+    return {
+        task.service.name: {
+            "id": task.id,
+            "is_up": task.is_up,
+            "is_starting": time.monotonic() <= task.ready_at,
+            "settings": [
+                task.definition.container_definitions[0]["image"],
+                task.service.network_configuration["awsvpcConfiguration"]["assignPublicIp"],
+            ],
+        }
+        for task in TASKS
+        if task.service.name.startswith("node-")
+    }
+
+
+def report_target_health() -> None:
+    """ECS registers its tasks as targets. Source: /AmazonECS/latest/developerguide/service-load-balancing.html."""
+    describe = ELBV2Response.describe_target_health
+
+    def describe_target_health(self: Any) -> Any:
+        addresses = [each["Id"] for each in self._get_param("Targets") or ()]
+        for task in TASKS:
+            if addresses == [task.address]:
+                passes = task.is_up and not FAULTS.has(task.service.name, "check-fails")
+                health = {"State": "healthy" if passes else "unhealthy"}
+                return ActionResult({"TargetHealthDescriptions": [{"TargetHealth": health}]})
+        return describe(self)
+
+    ELBV2Response.describe_target_health = describe_target_health
 
 
 def find_failure(ecs: Any, definition: Any) -> str:
@@ -145,12 +195,12 @@ def find_failure(ecs: Any, definition: Any) -> str:
 def deploy(ecs: Any, service: Any, reason: str = "") -> None:
     """Replace the task of a service."""
     previous = None
+    definition = ecs.describe_task_definition(service.task_definition)
     for task in current_tasks(ecs):
         if task.service is service:
             previous = task.definition if task.runs else task.previous
-            FAULTS.stop(service.name, find_up_nodes())
+            FAULTS.stop(service.name, find_up_nodes(), has_new_settings=definition is not task.definition)
             task.is_replaced = True
-    definition = ecs.describe_task_definition(service.task_definition)
     TASKS.append(Task(ecs, service, definition, find_failure(ecs, definition), previous, reason))
 
 
@@ -172,6 +222,7 @@ def install() -> None:
     create, update, describe = Ecs.create_service, Ecs.update_service, Ecs.describe_services
 
     def change_service(self: Any, change: Any) -> ActionResult:
+        FAULTS.interrupt((self._get_param("service") or "new").rpartition("/")[2])
         response: ActionResult = change(self)
         if any(self._get_param(name) not in (None, False) for name in RESTARTS):
             deploy(self.ecs_backend, response.result["service"])
@@ -211,3 +262,4 @@ def install() -> None:
     Ecs.update_service = lambda self: change_service(self, update)
     Ecs.describe_services, Ecs.list_tasks, Ecs.describe_tasks = describe_services, list_tasks, describe_tasks
     Ecs.stop_task = stop_task
+    report_target_health()
