@@ -11,6 +11,10 @@ from public_api import PERMISSIONS_DIRECTORY, list_permissions, read_record
 RELEASED = {path.stem: read_record(path) for path in sorted(PERMISSIONS_DIRECTORY.glob("*.txt"))}
 CURRENT = list_permissions()
 SHORTENED = "a wildcard replaces several actions, to keep the policy within IAM's size limit"
+OPTIONAL = {
+    "logs:FilterLogEvents": "without it, deploy does not show why a node fails to start",
+    "ssm:*Parameter": "without it, deploy warns that it cannot take the lock",
+}
 ADDED_SINCE = {
     "0.7.0": {
         "application-autoscaling:*ScalableTarget": SHORTENED,
@@ -31,7 +35,7 @@ ADDED_SINCE = {
 @pytest.mark.parametrize("name", CURRENT)
 @pytest.mark.parametrize("version", RELEASED)
 def test_no_permission_is_added_unnoticed(version: str, name: str) -> None:
-    known = [*RELEASED[version].get(name, ()), *ADDED_SINCE.get(version, ())]
+    known = [*RELEASED[version].get(name, ()), *ADDED_SINCE.get(version, ()), *OPTIONAL]
     added = [each for each in CURRENT[name] if not any(fnmatchcase(each, other) for other in known)]
     assert sorted(added) == []
 
