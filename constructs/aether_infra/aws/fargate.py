@@ -29,7 +29,7 @@ from aether_infra.aws.logs import Logs
 from aether_infra.aws.monitoring import Metric, average_cpu
 from aether_infra.aws.rollout import RolloutGate
 from aether_infra.aws.secrets import read_statements
-from aether_infra.aws.sizes import FARGATE_SIZES, nearest_task_memory
+from aether_infra.aws.sizes import FARGATE_SIZES, find_memory_problems
 from aether_infra.aws.task import (
     EXEC_LABEL,
     allow_exec,
@@ -563,9 +563,8 @@ def _find_size_problems(cpu_units: int | float, memory_mib: int | float | None) 
         return
     if cpu_units not in FARGATE_SIZES:
         yield f"cpu must be one of {list(FARGATE_SIZES)}; got {cpu_units}"
-    elif isinstance(memory_mib, int) and memory_mib not in FARGATE_SIZES[cpu_units]:
-        nearest = nearest_task_memory(cpu_units, memory_mib)
-        yield f"Fargate has no task with cpu={cpu_units} and memory_mib={memory_mib}: use {nearest}"
+    elif isinstance(memory_mib, int):
+        yield from find_memory_problems(cpu_units, memory_mib)
 
 
 def _task_memory_mib(cpu_units: int, heap_mib: int | str) -> int:

@@ -27,10 +27,11 @@ from cdktf_cdktf_provider_aws.vpc_endpoint import VpcEndpoint
 from constructs import Construct
 
 from aether_infra.aws.account import region, service_prefix
-from aether_infra.aws.config import DEFAULT_ZONES, DEFAULTS, MAX_ZONES, MIN_ZONES, AwsConfig
+from aether_infra.aws.config import DEFAULT_ZONES, DEFAULTS, MAX_ZONES, AwsConfig
 from aether_infra.aws.existing_network import ExistingNetwork
 from aether_infra.aws.identity import ServiceRole
 from aether_infra.aws.ids import moved_from
+from aether_infra.aws.limits import MIN_ZONES
 from aether_infra.aws.logs import Logs
 from aether_infra.aws.regions import RESTRICTED_ZONES, ZONE_ID_PATTERN, zone_ids
 from aether_infra.aws.security_group import SecurityGroup

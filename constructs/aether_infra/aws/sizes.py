@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Final
 
 FARGATE_SIZES: Final[Mapping[int, range | tuple[int, ...]]] = {
@@ -35,6 +35,13 @@ def smallest_task(millicores: int, memory_mib: int) -> tuple[int, int] | None:
         ((units, mib) for units, mib in sizes if units * 1000 >= millicores * 1024 and mib >= memory_mib),
         None,
     )
+
+
+def find_memory_problems(cpu_units: int, memory_mib: int) -> Iterator[str]:
+    """Yield a problem if Fargate does not offer this memory with this CPU."""
+    if memory_mib not in FARGATE_SIZES[cpu_units]:
+        nearest = nearest_task_memory(cpu_units, memory_mib)
+        yield f"Fargate has no task with cpu={cpu_units} and memory_mib={memory_mib}: use {nearest}"
 
 
 def nearest_task_memory(cpu_units: int, memory_mib: int) -> int:
