@@ -12,17 +12,16 @@ from typing import Any, Final
 from cdktf import TerraformResource, TerraformStack
 
 from aether_infra.cluster.names import DESTROY_GUARD
+from aether_infra.cluster.resource_types import has_role
 from aether_infra.terraform.builtin import resource_address
 
 KEY: Final = "To destroy the cluster, set protect to false and deploy first"
 """The key of the guard's only instance. States contain it, so it must never change."""
 STILL_PROTECTED: Final = (
-    "Nothing was deleted, because AWS still protects the cluster. Deploy once with protect set to false, and then "
-    "destroy again."
+    "Nothing was deleted, because the cloud still protects the cluster. Deploy once with protect set to false, and "
+    "then destroy again."
 )
 """It has no character that is special to `sh` or `cmd`."""
-SELF_PROTECTED: Final = frozenset({"aws_ecr_repository", "aws_instance", "aws_lb", "aws_s3_bucket"})
-"""The types whose deletion fails until an apply has disabled their own protection."""
 
 
 def guard_protected_stack(protection: str) -> dict[str, Any]:
@@ -38,7 +37,7 @@ def guard_unprotected_stack(stack: TerraformStack, released: Iterable[str]) -> d
 
     The guard depends on every resource, so an apply updates it last, and a destroy deletes it first.
     """
-    if SELF_PROTECTED.isdisjoint(address.partition(".")[0] for address in released):
+    if not any(has_role(address.partition(".")[0], "self_protected") for address in released):
         return {}
     resources = (each for each in stack.node.find_all() if isinstance(each, TerraformResource))
     addresses = sorted(resource_address(each) for each in resources if _has_block(each))

@@ -190,7 +190,7 @@ def test_fargate_survives_failed_updates_and_a_lost_state(project: Project, aws:
     project.run(
         "aether-infra init --cloud aws --name shop --access-logs=false --flow-logs=false --nat single --yes"
     )
-    project.run("cdktf deploy aws --auto-approve")
+    assert "url = http" in project.run("cdktf deploy aws --auto-approve").strip().splitlines()[-1]
     assert count_vpcs(aws) == 1
 
     output = fail_update(project)
@@ -219,6 +219,28 @@ def test_fargate_survives_failed_updates_and_a_lost_state(project: Project, aws:
     destroy(project, aws, log)
     assert efs.describe_file_systems()["FileSystems"] == []
     assert find_denied("deploy", read_calls(log)) == set()
+
+
+@pytest.mark.weekly
+def test_cdktf_alone_creates_and_deletes_a_cluster(project: Project, aws: str) -> None:
+    def list_resources() -> list[str]:
+        state = json.loads((project.directory / "terraform.shop-aws.tfstate").read_bytes())
+        return [each["name"] for each in state["resources"] if each["mode"] == "managed"]
+
+    project.run(
+        "aether-infra init --cloud aws --name shop --access-logs=false --flow-logs=false --nat single --yes"
+    )
+    assert "url = http" in project.run("cdktf deploy aws --auto-approve").strip().splitlines()[-1]
+    deployed = list_resources()
+    output = project.run("cdktf destroy aws --auto-approve", 1)
+    assert output.count("Instance cannot be destroyed") == 1
+    assert "aether-destroy-guard" in output[-1500:]
+    project.edit("[cloud]\n", "[cloud]\nprotect = false\n")
+    assert "Nothing was deleted" in project.run("cdktf destroy aws --auto-approve", 1)
+    assert {*deployed} - {*list_resources()} <= {"protected", "ports"}  # These exist only in the state.
+    project.run("cdktf deploy aws --auto-approve")
+    project.run("cdktf destroy aws --auto-approve")
+    assert (list_resources(), count_vpcs(aws)) == ([], 0)
 
 
 @pytest.mark.weekly
