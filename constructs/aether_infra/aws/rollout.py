@@ -127,12 +127,14 @@ class RolloutGate(Construct):
         order = RolloutOrder(self.function, cluster, security_group)
         names = dict(zip(services, self.service_names, strict=True))
         arguments = {names[node_id]: copy_arguments(service) for node_id, service in services.items()}
+        # A service's own attribute would be the previous definition if ECS has already rolled it back.
+        definitions = {
+            name: to_token(f"{each.reference}.task_definition") for name, each in arguments.items()
+        }
         nodes = {
             "cluster": self.ecs_cluster.arn,
             "core_services": self.service_names,
-            "task_definitions": {
-                name: to_token(f"{each.reference}.task_definition") for name, each in arguments.items()
-            },
+            "task_definitions": definitions,
         }
         invocations: list[LambdaInvocation] = []
         for node_id, service in services.items():
@@ -145,7 +147,7 @@ class RolloutGate(Construct):
                 event={**nodes, "next_service": name},
                 after=invocations[-1:] or [*after, *self.role.policies],
             )
-            event = {"cluster": nodes["cluster"], "service": name, "task_definition": service.task_definition}
+            event = {"cluster": nodes["cluster"], "service": name, "task_definition": definitions[name]}
             wait = order.add_wait(self, name, node_id=node_id, node=service, check=check, event=event)
             invocations += [check, wait]
         return invocations
