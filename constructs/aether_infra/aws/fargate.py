@@ -37,6 +37,7 @@ from aether_infra.aws.task import (
     container,
     log_configuration,
     needs_compression,
+    runtime_platform,
 )
 from aether_infra.cluster.cluster import DATA_PATH, USER_ID, spread
 from aether_infra.cluster.sizes import heap_for_memory, memory_for_heap
@@ -119,7 +120,6 @@ class FargateCluster(AwsCluster):
     ) -> None:
         problems = [
             *_find_size_problems(cpu, memory_mib),
-            *find_references(architecture=architecture),
             *_find_conflicts(ecs_cluster, container_insights, file_system),
         ]
         data_network = file_system.network if isinstance(file_system, FileSystem) else None
@@ -462,10 +462,7 @@ class FargateCluster(AwsCluster):
             network_mode="awsvpc",
             cpu=str(self.cpu_units),
             memory=str(self.memory_mib),
-            runtime_platform={
-                "operating_system_family": "LINUX",
-                "cpu_architecture": self.architecture.upper(),
-            },
+            runtime_platform=runtime_platform(self.architecture),
             execution_role_arn=self.execution_role.arn,
             task_role_arn=self.task_role.arn,
             container_definitions=self._containers(node_id),

@@ -21,7 +21,7 @@ from aether_infra.aws.logs import Logs
 from aether_infra.aws.secrets import read_statements
 from aether_infra.aws.security_group import SecurityGroup
 from aether_infra.aws.sizes import smallest_task
-from aether_infra.aws.task import EXEC_LABEL, allow_exec, container, log_configuration
+from aether_infra.aws.task import EXEC_LABEL, allow_exec, container, log_configuration, runtime_platform
 from aether_infra.cluster.api_keys import API_KEY, API_KEYS
 from aether_infra.cluster.cluster import DATA_PATH, USER_ID
 from aether_infra.cluster.machine import manager_environment
@@ -64,9 +64,7 @@ class Manager(ManagerConstruct):
         execute_command: bool = DEFAULTS.execute_command,
         **shared: Unpack[ManagerArguments],
     ) -> None:
-        reject(
-            find_references(cpu_millicores=cpu_millicores, memory_mib=memory_mib, architecture=architecture)
-        )
+        reject(find_references(cpu_millicores=cpu_millicores, memory_mib=memory_mib))
         if not (size := smallest_task(cpu_millicores, memory_mib)):
             raise ValueError(
                 f"Fargate has no task with {cpu_millicores} cpu_millicores and {memory_mib} memory_mib"
@@ -99,7 +97,7 @@ class Manager(ManagerConstruct):
             network_mode="awsvpc",
             cpu=str(cpu_units),
             memory=str(task_mib),
-            runtime_platform={"operating_system_family": "LINUX", "cpu_architecture": architecture.upper()},
+            runtime_platform=runtime_platform(architecture),
             execution_role_arn=self.execution_role.arn,
             task_role_arn=self.task_role.arn,
             container_definitions=encode_json([self._container(nodes.logs, secrets | own_keys)]),

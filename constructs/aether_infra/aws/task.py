@@ -6,6 +6,7 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from cdktf import Fn
 from constructs import Construct
 
 from aether_infra.aws.account import region
@@ -48,6 +49,12 @@ def container(
         "environment": list_entries(expand_key_names(environment), "name", "value"),
         "secrets": list_entries(dict(sorted(secrets.items())), "name", "valueFrom"),
     }
+
+
+def runtime_platform(architecture: str) -> dict[str, str]:
+    """The platform of a task definition. `architecture` can be a reference."""
+    name = Fn.upper(architecture) if contains_unknown(architecture) else architecture.upper()
+    return {"operating_system_family": "LINUX", "cpu_architecture": name}
 
 
 def log_configuration(scope: Construct, logs: Logs, prefix: str) -> dict[str, Any]:

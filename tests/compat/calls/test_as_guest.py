@@ -25,6 +25,8 @@ from aether_infra.review.stack import Stack, list_arguments
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("cloud", PROVIDERS)]
 SOURCE = "terraform_data.source"
 """The team's resource that all references lead to."""
+FORMER_NAMES = {"operating_system": "node_os", "machine_image": "vm_image"}
+"""An error uses the current name of an argument."""
 
 
 class Guest(Program):
@@ -97,7 +99,8 @@ class ReferringGuest(Guest):
             try:
                 return function(*positional, **named | references)
             except ValueError as error:
-                rejected = references.keys() & re.findall(r"(\w+) must .*reference", str(error))
+                names = re.findall(r"(\w+) must .*reference", str(error))
+                rejected = {name for name in references if FORMER_NAMES.get(name, name) in names}
                 if not rejected:
                     raise
                 references = {name: value for name, value in references.items() if name not in rejected}
