@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# build.sh DIRECTORY: build the file systems of the boot tests from Debian's packages. It needs root and mmdebstrap.
+# build.sh DIRECTORY: build the file systems of the boot tests from Debian's packages. It needs root.
 #
 #   DIRECTORY/vm          a VM image. What user data installs is in its own package repository, so it needs no network
 #   DIRECTORY/container   the base of container images: the shell, awk and wget of Aether's image, BusyBox and Python
@@ -9,9 +9,14 @@ directory=$1
 suite=trixie
 installed=awscli,ca-certificates,cloud-init,curl,dbus,e2fsprogs,iproute2,iptables,nftables,procps,systemd-sysv
 
-if ((EUID != 0)) || ! command -v mmdebstrap >/dev/null; then
-    echo "The boot tests will be skipped: building their VM image needs root and mmdebstrap." >&2
+if ((EUID != 0)) || ! command -v apt-get >/dev/null; then
+    echo "The boot tests will be skipped: building their VM image needs root on Debian or Ubuntu." >&2
     exit 0
+fi
+
+if ! type ip mmdebstrap systemd-nspawn &>/dev/null || [[ ! -e /usr/share/keyrings/debian-archive-keyring.gpg ]]; then
+    apt-get -qq update
+    apt-get -qq --no-install-recommends install debian-archive-keyring iproute2 mmdebstrap systemd-container
 fi
 
 bootstrap() { # name, options

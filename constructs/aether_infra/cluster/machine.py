@@ -24,6 +24,15 @@ CONFIG_DIRECTORY: Final = "/etc/aether"
 """The directory for all files except the systemd units."""
 SERVICE: Final = "aether.service"
 UNIT_DIRECTORY: Final = "/etc/systemd/system"
+_CONTAINER_OPTIONS: Final = (
+    "--network=host",
+    "--user=1000:1000",
+    "--read-only",
+    "--tmpfs=/tmp:exec",  # Netty unpacks its QUIC library there, and Docker's default is `noexec`
+    "--cap-drop=ALL",
+    "--security-opt=no-new-privileges",
+    "--ulimit=nofile=65536:65536",
+)
 _VARIABLE_ARGUMENTS: Final = """\
     load_environment
     for _option in {options}; do
@@ -171,15 +180,15 @@ def cloud_config(machine: Machine) -> str:
 
 def cloud_config_document(machine: Machine) -> dict[str, Any]:
     """Build the cloud-config document: the files to write and the units to start."""
+    ports = [*(f"{port}/tcp" for port in machine.tcp_ports), *(f"{port}/udp" for port in machine.udp_ports)]
     settings = {
         "DEVICE": machine.data_device,
         "ENGINE": machine.engine,
         "IMAGE": machine.image,
         "LOG_OPTIONS": _log_options(machine),
         "PACKAGES": " ".join(machine.packages),
+        "PORTS": " ".join(ports),
         "STOP_TIMEOUT_SECONDS": machine.stop_timeout_seconds,
-        "TCP_PORTS": " ".join(map(str, machine.tcp_ports)),
-        "UDP_PORTS": " ".join(map(str, machine.udp_ports)),
         # Oracle Linux enforces SELinux: the volume needs a private label.
         "VOLUME_OPTIONS": ":Z" if machine.engine == "podman" else "",
     }
@@ -255,7 +264,7 @@ def _container_script(machine: Machine) -> str:
     words = [quote(each) for each in arguments]
     if machine.compresses_script:
         words[1] = f'"{compress_word(arguments[1])}"'
-    options = list(machine.engine_options)
+    options = [*_CONTAINER_OPTIONS, *machine.engine_options]
     if machine.engine == "podman":
         # A shutdown stops Podman's default slice at once, which would kill the node while it drains.
         options.append("--cgroup-parent=system.slice")

@@ -53,13 +53,18 @@ configure_host() {
     echo 'maxsize 500M' >/etc/logrotate.d/aether
 }
 
-open_port() { # protocol, port: some VM images have a host firewall
-    if command -v firewall-cmd >/dev/null && firewall-cmd --state >/dev/null 2>&1; then
-        firewall-cmd --quiet --add-port="$2/$1"
-        firewall-cmd --quiet --permanent --add-port="$2/$1"
+open_ports() { # some VM images have a host firewall
+    if firewall-cmd --state >/dev/null 2>&1; then
+        for port in $PORTS; do
+            set -- "$@" "--add-port=$port"
+        done
+        firewall-cmd --quiet "$@"
+        firewall-cmd --quiet --permanent "$@"
     elif command -v iptables >/dev/null; then
-        iptables -w -C INPUT -p "$1" --dport "$2" -j ACCEPT 2>/dev/null ||
-            iptables -w -I INPUT -p "$1" --dport "$2" -j ACCEPT
+        for port in $PORTS; do
+            set -- INPUT -p "${port#*/}" --dport "${port%/*}" -j ACCEPT
+            iptables -w -C "$@" 2>/dev/null || iptables -w -I "$@"
+        done
     fi
 }
 
@@ -111,12 +116,7 @@ prepare() {
     if [ "$ENGINE" = docker ]; then
         systemctl start docker.service
     fi
-    for port in $TCP_PORTS; do
-        open_port tcp "$port"
-    done
-    for port in $UDP_PORTS; do
-        open_port udp "$port"
-    done
+    open_ports
 }
 
 heap_mib() { # the same formula as in `sizes.py`
@@ -167,12 +167,10 @@ create_container() {
         log_host "cannot reach the log service, so the container logs to the journal"
         LOG_OPTIONS=--log-driver=journald
     fi
-    # Netty unpacks its QUIC library into /tmp, and Docker mounts a tmpfs `noexec` by default.
     # shellcheck disable=SC2086 # one word for each option
-    start_container --detach --name aether --network host --user 1000:1000 --read-only --tmpfs /tmp:exec \
-        --cap-drop ALL --security-opt no-new-privileges --ulimit nofile=65536:65536 \
-        --stop-timeout "$STOP_TIMEOUT_SECONDS" $LOG_OPTIONS --volume "$DATA:/data$VOLUME_OPTIONS" \
-        --env-file "$RUN/host" --env-file "$RUN/secrets" >/dev/null 2>"$RUN/error" && return 0
+    start_container --detach --name aether --stop-timeout "$STOP_TIMEOUT_SECONDS" $LOG_OPTIONS \
+        --volume "$DATA:/data$VOLUME_OPTIONS" --env-file "$RUN/host" --env-file "$RUN/secrets" \
+        >/dev/null 2>"$RUN/error" && return 0
     echo "status $?" >>"$RUN/error"
     log_host "cannot start the container: $(cat "$RUN/error")"
     return 1

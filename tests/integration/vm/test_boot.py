@@ -14,14 +14,21 @@ from attrs import frozen
 from guests.guest import NEEDS_GUESTS, Guest
 from guests.network import Network, run_network
 from guests.node_image import push_node_image
-from guests.nodes import DRAIN_SECONDS, ENVIRONMENT, SECRET_REFERENCES, SECTIONS, VmNode, synthesize_vms
+from guests.nodes import (
+    DRAIN_SECONDS,
+    ENVIRONMENT,
+    GRACEFUL_STOP,
+    HAS_JOINED,
+    SECRET_REFERENCES,
+    SECTIONS,
+    VmNode,
+    synthesize_vms,
+)
 from servers import wait_for
 from vm_services import SECRETS
 
 pytestmark = [NEEDS_GUESTS, pytest.mark.terraform, pytest.mark.timeout(3600)]
 
-GRACEFUL_STOP = "Shutdown requested"
-"""Aether logs this after SIGTERM, which the supervisor sends after the drain."""
 CLOUD_LOGS = ("aws", "gcp")
 """The clouds where Docker sends the node's output to a log service."""
 
@@ -45,12 +52,15 @@ def first_boot(vm: Vm) -> None:
     assert {name: environment[name] for name in expected} == expected
     assert "UP" in vm.network.run("curl", "-sSf", f"http://{vm.guest.seed.address}:8080/health/live")
     assert vm.node.engine("exec aether id -u") == "1000"
+    if vm.cloud == "gcp":
+        vm.guest.wait_until("systemctl is-active aether-health")
+        assert "UP" in vm.network.run("curl", "-sSf", f"http://{vm.guest.seed.address}:1000/health/live")
 
 
 def reboot(vm: Vm) -> None:
     """The node drains and stops, and returns with its data and its keys although the registry is down."""
     environment = vm.node.read_environment()
-    stops = vm.node.read_log().count(GRACEFUL_STOP)
+    stops = vm.node.count_graceful_stops()
     vm.node.engine("exec aether touch /data/kept")
     start = time.monotonic()
     vm.guest.shut_down()
@@ -59,7 +69,7 @@ def reboot(vm: Vm) -> None:
     with vm.guest.outage("registry", "down"):
         vm.guest.boot()
         vm.node.wait_until_joined()
-    assert vm.node.read_log().count(GRACEFUL_STOP) == stops + 1
+    assert vm.node.count_graceful_stops() == stops + 1
     assert (GRACEFUL_STOP in vm.guest.read_cloud_log()) == (vm.cloud in CLOUD_LOGS)
     assert "Failed" not in vm.guest.run("journalctl --boot=-1 --lines=4 UNIT=aether.service")
     vm.guest.run("mountpoint /var/lib/aether/data; test -e /var/lib/aether/data/kept")
@@ -86,10 +96,10 @@ def update(vm: Vm) -> None:
 
 def restart_engine(vm: Vm) -> None:
     """The node stops gracefully and returns. With `live-restore`, it keeps running."""
-    stops = vm.node.read_log().count(GRACEFUL_STOP)
+    stops = vm.node.count_graceful_stops()
     vm.guest.run("""echo '{"live-restore": true}' >/etc/docker/daemon.json; systemctl restart docker""")
     vm.node.wait_until_joined()
-    assert vm.node.read_log().count(GRACEFUL_STOP) == stops + 1
+    assert vm.node.count_graceful_stops() == stops + 1
 
     state = "systemctl show --property=InvocationID,SubState aether; docker ps --quiet"
     before = vm.guest.run(state)
@@ -97,14 +107,14 @@ def restart_engine(vm: Vm) -> None:
 
 
 def fail_to_start(vm: Vm) -> None:
-    """The cause of a fatal error reaches the journal, the cloud's log and the output of an update."""
-    vm.guest.run("sed -i s,/tmp:exec,/tmp:noexec, /etc/aether/machine.sh")
+    """The cause of a fatal error reaches the journal and the cloud's log."""
+    vm.guest.run("sed -i s,/tmp:exec,/tmp:noexec, /etc/aether/container.sh")
     vm.node.restart()
     vm.guest.wait_until("journalctl --unit aether | grep 'the node cannot start.*failed to map segment'")
     if vm.cloud in CLOUD_LOGS:
         wait_for(lambda: "the node cannot start" in vm.guest.read_cloud_log(), "the cause in the cloud's log")
-    vm.guest.run("sed -i s,/tmp:noexec,/tmp:exec, /etc/aether/machine.sh")
-    vm.guest.wait_until(". /etc/aether/settings.sh; $ENGINE exec aether test -e /tmp/joined")
+    vm.guest.run("sed -i s,/tmp:noexec,/tmp:exec, /etc/aether/container.sh")
+    vm.guest.wait_until(HAS_JOINED)
 
 
 def interrupt_installation(vm: Vm) -> None:
@@ -142,7 +152,7 @@ class Outage:
                 # This is more than all buffers hold. Then the node crashes, and Docker tries to flush them.
                 vm.node.engine("exec aether sh -c 'yes $(seq 300) | head -c 30000000 >/proc/1/fd/1'")
                 process = vm.node.engine("inspect --format '{{.State.Pid}}' aether")
-                vm.guest.run(f"kill -9 {process}")
+                vm.guest.run(f"kill -9 {process}; tail --follow --pid={process} /dev/null")
             else:
                 vm.node.restart()
             wait_for(failed.read_text, f"a request to {self.service}")

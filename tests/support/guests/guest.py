@@ -175,13 +175,13 @@ class Guest:
             requests.unlink()
 
     def destroy(self) -> None:
-        """End all processes at once, and delete everything but the logs and the data disk."""
+        """End all processes at once, and delete the large files. The logs stay, also those in `disk/var/log`."""
         self.process.stdin.close()
         self.process.wait(TIMEOUT_SECONDS)
         for cgroup in self._cgroups:
             for directory, _, _ in os.walk(cgroup, topdown=False):
                 Path(directory).rmdir()
-        for name in ("disk", "docker", "containers"):
+        for name in ("disk/usr", "docker", "containers"):
             shutil.rmtree(self.directory / name, ignore_errors=True)
 
     def _find_systemd(self) -> int | None:

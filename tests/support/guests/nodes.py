@@ -36,6 +36,10 @@ ENVIRONMENT = {
 }
 PADDING_BYTES = {"gcp": 160_000, "oracle": 10_000}
 """With variables this large, Google's VMs get compressed scripts, and Oracle's read the supervisor from a secret."""
+GRACEFUL_STOP = "Shutdown requested"
+"""Aether logs this after SIGTERM, which the supervisor sends after the drain."""
+HAS_JOINED = 'set -- /proc/*/root/tmp/joined; test -e "$1"'
+"""The engine's `exec` is too expensive to poll, and can hang."""
 DRAIN_SECONDS = 12
 """Follows from the health checks in `describe_vms`."""
 
@@ -82,8 +86,8 @@ class VmNode:
     def wait_until_joined(self) -> None:
         """Wait for the node, but fail as soon as it reports that it cannot start."""
         cause = self.guest.wait_until(
-            "journalctl --invocation=-1 --unit aether | grep 'the node cannot start' ||\n"
-            '{ . /etc/aether/settings.sh; timeout 20 "$ENGINE" exec aether test -e /tmp/joined; }'
+            "journalctl --invocation=-1 --unit aether | grep -E 'node cannot start|OCI runtime' && exit\n"
+            + HAS_JOINED
         )
         assert not cause
 
@@ -98,9 +102,9 @@ class VmNode:
         entries = b64decode(self.engine("exec aether cat /proc/1/environ | base64")).decode().split("\0")
         return dict(entry.split("=", 1) for entry in entries if entry)
 
-    def read_log(self) -> str:
-        """The VM's journal, and what it has sent to the cloud."""
-        return self.guest.read_journal() + self.guest.read_cloud_log()
+    def count_graceful_stops(self) -> int:
+        journal = self.guest.run("journalctl --all CONTAINER_NAME=aether")
+        return (journal + self.guest.read_cloud_log()).count(GRACEFUL_STOP)
 
     def restart(self) -> None:
         """Restart the service, without waiting for the drain or for the new node."""
