@@ -59,6 +59,7 @@ class CurrentNodes(httpx.AsyncBaseTransport):
     def create_manager(self) -> RuntimeManager:
         """Create a manager that is configured for the April release."""
         runtime = {"provider": "demo", "region": "", "cluster_name": "orders", **SIZE}
+        runtime["workers_run_slices"] = True
         runtime["scaling"] = {"interval_seconds": 60}
         return create_manager(runtime, self.cloud, ":memory:", api_key=API_KEY, transport=self)
 

@@ -132,6 +132,22 @@ def test_core_node_drains_although_every_other_one_runs_the_application(kind: st
     run(scenario)
 
 
+def test_a_healthy_core_node_stops_only_after_the_dead_one_is_replaced() -> None:
+    async def scenario() -> None:
+        demo = create_demo_cluster(core_nodes=5, min_nodes=5)
+        async with demo.manager as manager:
+            demo.kill("node-2")
+            await asyncio.sleep(60)
+            with pytest.raises(RejectedError, match="first repair or terminate node-2"):
+                await manager.operations.submit(request("terminate", "node-3", core=True))
+            for node_id in ("node-2", "node-3"):
+                operation = await manager.operations.submit(request("terminate", node_id, core=True))
+                assert (await demo.finish(operation)).state == "succeeded"
+                await asyncio.sleep(200)
+
+    run(scenario)
+
+
 def test_quorum_is_checked_again_before_a_core_node_is_terminated() -> None:
     async def scenario() -> None:
         demo = create_demo_cluster()

@@ -15,6 +15,7 @@ import httpx
 from attrs import field, frozen
 
 from aether_infra.cluster.dialects import DIALECTS, Dialect
+from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.releases import Release
 from aether_infra.cluster.saturation import parse_utilizations
 from aether_infra.errors import AetherInfraError
@@ -78,7 +79,7 @@ class Health:
 
 
 @frozen(kw_only=True)
-class _Membership:
+class _Consensus:
     """What the core nodes' statuses say together. `Health` describes the fields."""
 
     ready: tuple[Node, ...]
@@ -163,7 +164,7 @@ class AetherClient:
             supports_draining=self._supports_draining(dialects.values()),
         )
 
-    async def _read_membership(self, sources: Sequence[Node]) -> _Membership:
+    async def _read_membership(self, sources: Sequence[Node]) -> _Consensus:
         """Read the status of the core nodes that report readiness."""
         responses = dict(zip(sources, await asyncio.gather(*map(self._read_status, sources)), strict=True))
         connections = Counter(id_ for _, status in responses.values() for id_ in _connected_ids(status))
@@ -173,7 +174,7 @@ class AetherClient:
             for node, (_, status) in responses.items()
             if connections[node.node_id] >= self._required_connections(node)
         }
-        return _Membership(
+        return _Consensus(
             ready=tuple(statuses),
             listed=frozenset(id_ for status in statuses.values() for id_ in _connected_ids(status)),
             unrecognized=frozenset(node.node_id for node in sources if _is_unrecognized(*responses[node])),
@@ -239,7 +240,7 @@ class AetherClient:
         # 0.8 has one path for both checks, and reports readiness in this field.
         return path != self._release.readiness_path or _value(document, "ready") in (True, None)
 
-    async def _read_status(self, node: Node) -> tuple[int, Any]:
+    async def _read_status(self, node: Node) -> tuple[int, Membership | None]:
         """Read a core node's view of the cluster, identifying its dialect first. An unknown API gives status 404."""
         dialect = self._dialects.get(node.id)
         for candidate in () if dialect else DIALECTS:
@@ -257,7 +258,10 @@ class AetherClient:
             self._dialects.pop(node.id, None)
         else:
             self._dialects[node.id] = dialect
-        return status, document
+        try:
+            return status, Membership.parse(document)
+        except ValueError:
+            return status, None
 
     def _required_connections(self, node: Node) -> int:
         # A dialect without a topology route also lists dead nodes, so counting its connections proves nothing.
@@ -305,9 +309,9 @@ class AetherClient:
         }
 
 
-def _connected_ids(status: Any) -> set[str]:
+def _connected_ids(status: Membership | None) -> Collection[str]:
     """The nodes that a node is connected to, including itself."""
-    return {str(_value(node, "id")) for node in _items(_value(status, "cluster"), "nodes")}
+    return status.connected if status else ()
 
 
 def _lifecycle_states(documents: Iterable[Any]) -> dict[str, str]:
@@ -315,13 +319,13 @@ def _lifecycle_states(documents: Iterable[Any]) -> dict[str, str]:
     return {str(_value(entry, "nodeId")): str(_value(entry, "state")) for entry in entries}
 
 
-def _is_unrecognized(code: int, status: Any) -> bool:
+def _is_unrecognized(code: int, status: Membership | None) -> bool:
     return code == HTTPStatus.NOT_FOUND or (code == HTTPStatus.OK and not _connected_ids(status))
 
 
-def _agreed_leader(statuses: Iterable[Any]) -> str:
-    leaders = {str(_value(status, "leader")) for status in statuses if isinstance(status, dict)}
-    return leaders.pop() if len(leaders) == 1 and "none" not in leaders else ""
+def _agreed_leader(statuses: Iterable[Membership | None]) -> str:
+    leaders = {status.leader for status in statuses if status}
+    return leaders.pop() if len(leaders) == 1 else ""
 
 
 def _find_idle(states: Mapping[str, str], ready: Collection[str], documents: Iterable[Any]) -> frozenset[str]:

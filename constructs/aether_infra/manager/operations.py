@@ -18,6 +18,7 @@ from typing import Any, Final, TypeAlias
 from attrs import define, evolve, field, frozen
 
 from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP, blocking_nodes
 from aether_infra.errors import AetherInfraError
 from aether_infra.manager.aether import ACTIVE_STATES, AetherClient, AetherError
 from aether_infra.manager.cloud import CloudError, DnsRecord, Node, NodeProvider, NodeSpec
@@ -244,7 +245,7 @@ class Operations:
         return evolve(scale, workers=clamp_workers(self._cluster, scale.workers + change))
 
     async def _check_quorum(self, node: Node) -> None:
-        """Reject the removal of a core node unless the others form a quorum.
+        """Reject the removal of a core node unless it may stop, and a quorum of the others is not drained.
 
         Each core node is probed directly, because membership lists and the leader stay stale for up to a minute
         after a node dies.
@@ -261,6 +262,16 @@ class Operations:
             )
         if health.leader not in ready:
             raise RejectedError(f"cannot remove {node.node_id}: the core nodes are electing a leader")
+        core = [each.node_id for each in observation.nodes if each.role == "core"]
+        states = dict.fromkeys([node.node_id, *core], UNKNOWN)
+        if len(states) < self._cluster.core_nodes:
+            states["the missing core nodes"] = UNKNOWN
+        if node.node_id not in health.listed:
+            states[node.node_id] = DOWN
+        if blocking := blocking_nodes(node.node_id, states | dict.fromkeys(ready, UP)):
+            raise RejectedError(
+                f"cannot remove {node.node_id}: first repair or terminate {', '.join(blocking)}"
+            )
 
     # Execution
 
