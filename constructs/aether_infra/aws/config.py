@@ -26,10 +26,10 @@ from aether_infra.aws.regions import (
 from aether_infra.aws.sizes import (
     FARGATE_SIZES,
     default_system_type,
+    find_memory_problems,
     instance_memory_mib,
     instance_vcpus,
     is_arm,
-    nearest_task_memory,
     smallest_task,
 )
 from aether_infra.aws.user_data import describe_oversized_settings
@@ -561,10 +561,9 @@ class AwsConfig(CloudSection):
         if self.compute != "fargate":
             return
         resources = self.config.node.resources
-        if self.memory_mib not in FARGATE_SIZES[self.cpu]:
-            message = f"is not a valid Fargate size for {self.cpu} CPU units, got {self.memory_mib}"
-            yield self.problem("memory_mib", message, f"use {nearest_task_memory(self.cpu, self.memory_mib)}")
-        elif not self.has_key("memory_mib") and self.memory_mib < resources.memory_mib:
+        for message in find_memory_problems(self.cpu, self.memory_mib):
+            yield self.problem("memory_mib", message)
+        if not self.has_key("memory_mib") and self.memory_mib < resources.memory_mib:
             message = f"exceeds the maximum of {self.memory_mib} MiB for a task with {self.cpu} CPU units"
             yield Problem("node.resources.memory_limit", message, 'increase cpu, or use compute = "ec2"')
         if resources.millicores * 1024 > max(FARGATE_SIZES) * 1000 and not self.has_key("cpu"):
