@@ -148,9 +148,9 @@ def describe_account(example: str, synthesize: Any) -> str:
     ("example", "quota", "needed"),
     [
         ("aws-manager", "vCPUs", "6.25"),
-        ("aws-eks", "vCPUs", "12"),
-        ("azure", "Family vCPUs", "24"),  # 4 Aether and 2 system nodes with 4 vCPUs
-        ("gcp", "SSD_TOTAL_GB", "360"),  # 6 boot disks of 50 GiB, and 3 data volumes of 20 GiB
+        ("aws-eks", "vCPUs", "10"),
+        ("azure", "Family vCPUs", "20"),  # 3 Aether and 2 system nodes with 4 vCPUs
+        ("gcp", "SSD_TOTAL_GB", "310"),  # 5 boot disks of 50 GiB, and 3 data volumes of 20 GiB
     ],
 )
 def test_quotas_count_the_manager_the_system_pool_and_the_disks(

@@ -39,7 +39,7 @@ def test_node_gets_its_own_settings_and_no_cloud() -> None:
         },
     )
     assert tomllib.loads(cluster.environment("")["NODE_SETTINGS"]) == {
-        "app-http": {"enabled": True, "port": 8070, "security_mode": "api_key"},
+        "app-http": {"enabled": True, "port": 8070, "security_mode": "api_key", "forward_timeout": "65s"},
         "cluster": {"nodes": 3, "tls": False},
         "database": {"password": "${env:PASSWORD}"},
         "slice": {"repositories": ["builtin", "local"]},

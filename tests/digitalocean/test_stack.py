@@ -12,7 +12,7 @@ from stack_json import name_of, resources
 from aether_infra.clouds import load_config_text
 from aether_infra.config.fleet import check_fleet
 from aether_infra.review.predict import predict_plans
-from configs import ROOT
+from configs import ROOT, with_workers
 
 Synthesize = Callable[[str | Path], dict[str, Any]]
 IMAGE = 'cloud.image = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"'
@@ -149,7 +149,8 @@ def test_warns_of_keys_without_effect(text: str, key: str) -> None:
 
 
 def test_a_new_image_and_its_revert_delete_nothing(synthesize: Synthesize) -> None:
-    stacks = synthesize(VM), synthesize(VM.replace("aether-node", "other-node"))
+    config = with_workers(VM)
+    stacks = synthesize(config), synthesize(config.replace("aether-node", "other-node"))
     for old, new in (stacks, stacks[::-1]):
         changes = predict_plans(old, new)["digitalocean"].resource_changes
         changed = [(each.type, each.change.actions) for each in changes if each.change.actions != ("no-op",)]

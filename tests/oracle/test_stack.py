@@ -15,7 +15,7 @@ from stack_order import find_dependencies
 
 from aether_infra.clouds import load_config_text
 from aether_infra.review.changes import review_change
-from configs import ROOT
+from configs import ROOT, with_workers
 
 Synthesize = Callable[[str | Path], dict[str, Any]]
 OKE = """\
@@ -279,9 +279,7 @@ def test_each_pool_is_sized_by_either_terraform_or_the_autoscaler(stacks: dict[s
 
 def test_the_autoscaler_gets_two_pools_in_one_value(synthesize: Synthesize) -> None:
     """Source: step 2 of "Working with the Cluster Autoscaler as a Cluster Add-on" in OKE's documentation."""
-    addons = resources(
-        synthesize(ROOT / "apps/examples/oracle-production.toml")["oracle"], "containerengine_addon"
-    )
+    addons = resources(synthesize(with_workers(OKE, spot=True))["oracle"], "containerengine_addon")
     (nodes,) = (
         each["value"] for addon in addons for each in addon["configurations"] if each["key"] == "nodes"
     )
@@ -351,7 +349,9 @@ def test_the_os_image_matches_the_cpu_architecture(
 
 @pytest.mark.slow
 def test_disabling_spot_replaces_only_the_instance_configuration(synthesize: Synthesize) -> None:
-    changes = review_change(synthesize(f"{VM}spot = true"), synthesize(VM))["oracle"].plan.resource_changes
+    changes = review_change(synthesize(f"{VM}spot = true"), synthesize(f"{VM}max_nodes = 10"))[
+        "oracle"
+    ].plan.resource_changes
     actions = {each.type: each.change.actions for each in changes}
     assert actions["oci_core_instance_configuration"] == ("create", "delete")
     assert actions["oci_core_instance_pool"] == ("update",)

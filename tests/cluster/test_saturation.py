@@ -1,0 +1,30 @@
+"""When the core nodes count as saturated, and the advice."""
+
+from __future__ import annotations
+
+import pytest
+from hypothesis import given, seed
+from hypothesis import strategies as st
+
+from aether_infra.cluster.saturation import PROBE_KEY, describe_saturation, parse_utilizations
+
+
+@pytest.mark.parametrize("utilizations", [[], [0.8] * 3, [1.0, 0.2, 0.2]])
+def test_one_busy_node_or_none_is_no_saturation(utilizations: list[float]) -> None:
+    assert not describe_saturation(utilizations, 3)
+
+
+@pytest.mark.parametrize(
+    ("nodes", "edit"), [(3, "set nodes = 5"), (5, "set nodes = 7"), (7, "give each node")]
+)
+def test_the_advice_names_a_possible_edit(nodes: int, edit: str) -> None:
+    assert f"81% of their CPU. To add capacity, {edit}" in describe_saturation([0.81] * nodes, nodes)
+
+
+@seed(1)
+@given(other=st.text() | st.from_regex(r"\d+( -?\d+)?") | st.none(), percent=st.integers(0, 100))
+def test_no_other_report_hides_a_valid_one(other: str | None, percent: int) -> None:
+    found = parse_utilizations({f"{PROBE_KEY}a": f"17 {percent}", f"{PROBE_KEY}b": other, "c": "17 5"})
+    assert found.pop("a") == percent / 100
+    assert 0 <= found.pop("b", 0) <= 1
+    assert not found
