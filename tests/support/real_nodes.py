@@ -15,11 +15,11 @@ from typing import Any
 import httpx
 from attrs import define, evolve, field
 
-from aether_infra.applications.observed import read_membership
 from aether_infra.cluster.cluster import AetherCluster, Ports
 from aether_infra.cluster.tags import Role
 from aether_infra.manager.cloud import CloudError, DnsRecord, Node, NodeSpec
 from aether_infra.remote.management_api import ApiError, ManagementApi
+from aether_infra.remote.membership import read_membership
 
 OPERATOR_KEY = "operator-0123456789"
 START_SECONDS = 300

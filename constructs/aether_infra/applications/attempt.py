@@ -10,10 +10,12 @@ from typing import Final
 from attrs import frozen
 
 from aether_infra.applications import responses
-from aether_infra.applications.observed import Membership, RunningSlice, read_membership
+from aether_infra.applications.observed import RunningSlice
 from aether_infra.cluster.dialects import Bug
+from aether_infra.cluster.membership import Membership
 from aether_infra.errors import CommandError
 from aether_infra.remote.management_api import ApiError, ManagementApi
+from aether_infra.remote.membership import read_membership
 
 REPEAT_SECONDS: Final = 3
 """The time after which a request without a response or an effect is repeated."""

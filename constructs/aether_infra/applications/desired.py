@@ -28,6 +28,7 @@ from typing import Final, Self
 from attrs import astuple, evolve, field, frozen
 
 from aether_infra.applications.jars import base_of
+from aether_infra.cluster.saturation import parse_utilizations
 from aether_infra.remote.management_api import WRITE_SECONDS, ManagementApi
 
 PREFIX: Final = "aether-infra."
@@ -157,7 +158,6 @@ class SharedState:
                 generation, storage, seconds = value.split()
                 reports[node] = NodeReport(int(generation), storage, int(seconds))
             stalled = [each.strip().partition(" ") for each in values.get("stalled", "").split(";")]
-            percents = {node: value.partition(" ")[2] for node, value in below("probe.").items()}
             return cls(
                 Record.parse(values.get("desired", "")),
                 values.get("applied", ""),
@@ -166,7 +166,7 @@ class SharedState:
                 addresses=below("address."),
                 stalled={id_: reason for id_, _, reason in stalled if reason},
                 inactive={node: {*value.split()} - {"-"} for node, value in below("inactive.").items()},
-                cpu={node: int(percent) / 100 for node, percent in percents.items() if percent},
+                cpu=parse_utilizations(dict(found)),
             )
 
     @property

@@ -14,6 +14,7 @@ from aether_infra.applications.desired import Record, SharedState, Version, writ
 from aether_infra.applications.session import Session
 from aether_infra.errors import CommandError
 from aether_infra.progress import report
+from aether_infra.remote.membership import read_membership
 
 REWRITE_SECONDS: Final = 5
 """A node can miss the write of a record, or apply an earlier one again."""
@@ -30,7 +31,7 @@ class Ledger:
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self.nodes = observed.read_membership(session.api)
+        self.nodes = read_membership(session.api)
         self.state = self._wait_for_restored_state()
         self.record = observed.read_desired(session.api, self.state)
         self._generation = self.record.generation
@@ -52,7 +53,7 @@ class Ledger:
     def check_writable(self) -> None:
         """Raise a CommandError unless a quorum of the core nodes can save a change."""
         self._session.lock.check()
-        self.nodes = observed.read_membership(self._session.api)
+        self.nodes = read_membership(self._session.api)
         connected = len(self.nodes.connected_core)
         if connected < self.nodes.quorum:
             raise CommandError(f"only {connected} of {self.nodes.size} core nodes are connected")
@@ -115,7 +116,7 @@ class Ledger:
 
     def _is_saved(self) -> bool:
         """Whether a quorum has saved the last record. Raises a CommandError if too many disks cannot."""
-        self.nodes = observed.read_membership(self._session.api)
+        self.nodes = read_membership(self._session.api)
         state = SharedState.read(self._session.api)
         saved = [each for each in self._saved_generations(state) if each >= self._generation]
         if len(saved) >= self.nodes.quorum:

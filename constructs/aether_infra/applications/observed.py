@@ -1,8 +1,8 @@
-"""Read the state of a cluster: its nodes, and how the applications that run compare with the desired ones."""
+"""Read how the applications that run compare with the desired ones."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from attrs import frozen
@@ -16,34 +16,6 @@ from aether_infra.remote.management_api import ManagementApi
 
 OWN_GROUP: Final = "infra.aether:"
 """Blueprints in this group are tools of the supervisors, not applications."""
-
-
-@frozen
-class Membership:
-    """The nodes of a cluster, as one of them sees them."""
-
-    observer: str
-    leader: str
-    """Empty if there is none."""
-    core: Sequence[str]
-    connected: Collection[str]
-    size: int
-    """The cluster size from which the observer computes the quorum."""
-
-    @property
-    def connected_core(self) -> list[str]:
-        """The core nodes that are connected."""
-        return [node for node in self.core if node in self.connected]
-
-    @property
-    def quorum(self) -> int:
-        """The number of core nodes that a change needs."""
-        return self.size // 2 + 1
-
-    @property
-    def workers(self) -> int:
-        """The number of connected workers."""
-        return len({*self.connected} - {*self.core})
 
 
 @frozen
@@ -91,20 +63,6 @@ class Application:
     def complete(self) -> bool:
         """Whether every slice has all its instances."""
         return all(each.complete for each in self.slices)
-
-
-def read_membership(api: ManagementApi) -> Membership:
-    """Read the nodes of the cluster."""
-    with api.expecting("status"):
-        status = api.fetch(api.routes.status)
-        connected = {node["id"] for node in status["cluster"]["nodes"]}
-        topology = api.fetch(api.routes.topology) if api.routes.topology else {}
-        listed = topology.get("coreNodes", sorted(connected))
-        size = int(topology.get("clusterSize", len(listed)))
-        # Nodes beyond `size` are new or retiring. A pod keeps deleted nodes in its list until it restarts.
-        core = [*listed[:size], *(node for node in listed[size:] if node in connected)]
-        leader = status["cluster"].get("leaderId") or "none"
-        return Membership(status["nodeId"], "" if leader == "none" else leader, core, connected, size)
 
 
 def read_desired(api: ManagementApi, state: SharedState) -> Record:

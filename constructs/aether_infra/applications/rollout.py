@@ -19,12 +19,14 @@ from aether_infra.applications.attempt import REPEAT_SECONDS, Attempt, Step, sen
 from aether_infra.applications.desired import Version
 from aether_infra.applications.instances import read_instances
 from aether_infra.applications.jars import Blueprint, base_of
-from aether_infra.applications.observed import Membership, RunningSlice, read_membership
+from aether_infra.applications.observed import RunningSlice
 from aether_infra.applications.session import Session
 from aether_infra.cluster.dialects import Bug
+from aether_infra.cluster.membership import Membership
 from aether_infra.errors import CommandError
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ApiError, ManagementApi
+from aether_infra.remote.membership import read_membership
 
 LAG_SECONDS: Final = 3
 """How long the last instances of a slice may delay the stop, and again the start, while the application is down."""

@@ -7,10 +7,11 @@ from collections.abc import Iterator
 from typing import Final
 
 from aether_infra.applications.lock import ApplicationLock
-from aether_infra.applications.observed import Membership, read_membership
+from aether_infra.cluster.membership import Membership
 from aether_infra.errors import CommandError
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ManagementApi
+from aether_infra.remote.membership import read_membership
 
 POLL_SECONDS: Final = 0.25
 

@@ -14,13 +14,13 @@ from aether_infra.applications.attempt import Step
 from aether_infra.applications.desired import Version
 from aether_infra.applications.jars import base_of
 from aether_infra.applications.ledger import Ledger
-from aether_infra.applications.observed import read_membership
 from aether_infra.applications.package import Package
 from aether_infra.applications.rollout import SliceRollout
 from aether_infra.applications.session import Session
 from aether_infra.cluster.dialects import Bug
 from aether_infra.errors import AetherInfraError, CommandError
 from aether_infra.progress import report
+from aether_infra.remote.membership import read_membership
 
 UndoStack: TypeAlias = list[Callable[[], None]]
 """The actions that restore the instances, last first. An action is pushed before the change that it undoes, which may

@@ -27,6 +27,7 @@ from aether_infra.applications.strategies import Replacement, Switch, UndoStack,
 from aether_infra.errors import AetherInfraError, CommandError
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ManagementApi
+from aether_infra.remote.membership import read_membership
 
 START_SECONDS: Final = 20
 """How long a version may take to serve while the previous version is stopped, by default."""
@@ -50,7 +51,7 @@ def begin(
         find_others: yields the URLs of other core nodes if that one fails. Default: the nodes' own addresses.
     """
     api = api.within(timeout_seconds)
-    if not observed.read_membership(api).leader:
+    if not read_membership(api).leader:
         raise CommandError("the cluster has no leader, so it cannot accept changes: see aether-infra status")
     peers = find_peers(api.url, SharedState.read(api).addresses)
     api = FailoverApi.wrap(api, find_others or (lambda: peers))
