@@ -14,7 +14,7 @@ from aether_infra.cluster.cluster import RESERVED_VARIABLES
 from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, render_supervisor
 from aether_infra.cluster.supervisor.minify import minify_shell
 
-FUNCTIONS = render_supervisor(FIXED_ID_SCRIPTS[:-1])
+FUNCTIONS = re.sub("/(tmp|data)/", "/SANDBOX/", render_supervisor(FIXED_ID_SCRIPTS[:-1]))
 SHELLS = {
     "dash, mawk": ("dash", "mawk"),
     "dash, gawk": ("dash", "gawk"),
@@ -35,10 +35,11 @@ def shell(request, tmp_path_factory):
     def run(commands, stdin="", environment=(), **variables):
         assignments = "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in variables.items())
         directory = tmp_path_factory.mktemp("node")
-        functions = re.sub("/(tmp|data)/", f"{directory}/", FUNCTIONS)
-        script = f'awk() {{ {awk} "$@"; }}\nTMP={directory}\n{functions}{assignments}{commands}'
+        # What differs between the shells is added afterwards, so that they share the cached result.
+        script = minify_shell(f"TMP=/SANDBOX\n{FUNCTIONS}{assignments}{commands}", RESERVED_VARIABLES)
+        script = f'awk() {{ {awk} "$@"; }}\n{script.replace("/SANDBOX", str(directory))}'
         result = subprocess.run(
-            [*sh.split(), "-c", minify_shell(script, RESERVED_VARIABLES)],
+            [*sh.split(), "-c", script],
             input=stdin.encode(),
             env={
                 "PATH": os.environ["PATH"],
