@@ -104,6 +104,19 @@ def test_a_survivor_restarts_if_it_keeps_a_dead_connection_to_a_node_that_has_re
     assert [node.stops for node in nodes] == [1, 0, 0]
 
 
+@pytest.mark.parametrize(
+    ("members", "can_write", "stops"),
+    [(CORE[:2], False, 1), (CORE[:2], True, 0), (CORE[:1], False, 0), ((*CORE[:2], "worker"), False, 0)],
+    ids=["dead connection", "live connection", "no connection", "worker"],
+)
+def test_a_survivor_restarts_only_if_it_has_missed_the_loss_of_the_quorum(cluster, members, can_write, stops):
+    survivor, *_ = form(cluster)
+    cluster.update_views = lambda: None
+    survivor.unreachable, survivor.members, survivor.can_write = CORE[1:], members, can_write
+    cluster.run(35)
+    assert survivor.stops == stops
+
+
 def test_a_node_with_a_dead_connection_to_the_leader_makes_no_voter_restart(cluster):
     first, isolated, last = nodes = form(cluster)
 

@@ -63,6 +63,7 @@ class Node:
     leader: str = "none"
     members: Collection[str] = ()
     unreachable: Collection[str] = ()
+    can_write: bool = True
     role: str = "CORE"
     keys: dict[str, str] = field(factory=dict)
     """The dynamic configuration. A new process gets later writes, but earlier ones only if the test syncs it."""
@@ -155,6 +156,8 @@ class SupervisedCluster:
             case "now":
                 return self.now
             case "post":
+                if not node.can_write:
+                    return None
                 self._post(first, second)
             case "log":
                 self.log.append(f"{self.now} {node.id}: {first}")

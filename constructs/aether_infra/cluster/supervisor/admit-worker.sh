@@ -3,8 +3,7 @@
 # It votes until the leader demotes it (`RabiaEngine`), and the quorum does not grow. Together with a core node that is
 # cut off, it could therefore elect a second leader and commit writes.
 #
-# Reads: API_PROBE API_ROLES CORE_MAX DEMOTION_TIMEOUT FAST_INTERVAL NODE_ID START_SECONDS leader members started_at
-#   voter_hosts
+# Reads: API_PROBE API_ROLES CORE_MAX DEMOTION_TIMEOUT FAST_INTERVAL NODE_ID START_SECONDS leader started_at voter_hosts
 # Sets: nothing
 
 core_nodes_agree() {
@@ -13,7 +12,7 @@ core_nodes_agree() {
         if read_status "$host"; then
             [ "$leader" != none ] && [ "$leader" = "${agreed_leader:-$leader}" ] || return
             # A node that is cut off can still name the right leader, but the others do not list it.
-            [ "$(core_ids | grep -cxF -- "$members")" -ge "$CORE_MAX" ] || return
+            [ "$(count_core_members)" -ge "$CORE_MAX" ] || return
             agreed_leader=$leader
         else
             is_member "$host" || return # it may reject this node's API key, or have another API

@@ -11,6 +11,9 @@ read_status() { # host
     response=$(get "$1" "$API_STATUS") || return
     leader=$(printf %s "$response" | json_get leader) members=$(printf %s "$response" | json_get 'cluster nodes * id')
 }
+count_core_members() {
+    core_ids | grep -cxF -- "$members"
+}
 is_on_duty() { # host to query, node id
     [ "$(get "$1" "$(route "$API_LIFECYCLE" "$2")" | json_get state)" = "$API_ACTIVE_STATE" ]
 }
@@ -42,9 +45,11 @@ observe_peers() {
             if [ "$leader" = none ]; then continue; fi
             named_leaders="$named_leaders $leader"
             if [ "$leader" = "$own_leader" ]; then observe_connection; fi
-        elif is_live "$host"; then
+        elif [ $? = 8 ]; then # the status of wget for an HTTP error
             # It rejects this node's API key, as during a key rotation, so assume that it is connected.
             live_peers=$((live_peers + 1)) connections=$((connections + 1))
+        elif is_live "$host"; then
+            live_peers=$((live_peers + 1))
         fi
     done
     led_peers=$(echo "$named_leaders" | awk -f count-most-frequent.awk)

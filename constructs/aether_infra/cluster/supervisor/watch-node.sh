@@ -10,11 +10,11 @@
 # /tmp/repair          exists if that restart must keep the container, which is faster
 # /tmp/lacked-instance exists if the previous process lacked an instance, so that a restart has been tried
 #
-# Reads: API_CONFIG_OVERRIDES API_DIALECT API_DRAIN API_LOADED_SLICES FAST_INTERVAL KILL_TIMEOUT LAG_TIMEOUT NODE_ID
-#   RECORD WORKER_KILL_TIMEOUT api can_write has_joined inactive is_core is_ready is_unmanaged java leader
-#   leaderless_seconds live_peers locks members overrides runs_all started_at state stuck_seconds
-# Sets: api can_repair has_jars has_joined has_state inactive is_complete is_cut_off is_draining is_stuck is_unmanaged
-#   known_routes leaderless_seconds lost_routes restarts runs_all started_at state state_seconds uptime
+# Reads: API_CONFIG_OVERRIDES API_DIALECT API_DRAIN API_LOADED_SLICES FAST_INTERVAL ISOLATED_TIMEOUT KILL_TIMEOUT
+#   LAG_TIMEOUT NODE_ID RECORD WORKER_KILL_TIMEOUT api can_write has_joined inactive is_core is_ready is_unmanaged java
+#   leader leaderless_seconds live_peers locks members overrides runs_all started_at state stuck_seconds
+# Sets: api can_repair can_write has_jars has_joined has_state inactive is_complete is_cut_off is_draining is_stuck
+#   is_unmanaged known_routes leaderless_seconds lost_routes restarts runs_all started_at state state_seconds uptime
 
 restart() { # reason
     log "restarting the node: $1"
@@ -120,6 +120,12 @@ watch_node() { # how often the node was restarted because it had not joined
         enter_state "$(classify_node)"
         case $state in
         isolated | leaderless) [ "$has_joined" = yes ] || close_rollout_gate ;;
+        alone)
+            if [ "$has_joined" = yes ] && has_lasted "$ISOLATED_TIMEOUT" && has_missed_quorum_loss; then
+                can_write=no
+                act 'repair it has lost the quorum'
+            fi
+            ;;
         connected)
             # A node that cannot tell what it runs has not joined.
             if [ -n "$API_LOADED_SLICES" ]; then is_complete=no; fi
