@@ -16,6 +16,8 @@ REFERENCE: Final = re.compile(
     r"""\.(?P<path>[A-Za-z_][\w-]*(?:\[(?:\d+|"[^"]*")]|\.[\w-]+)*)"""
 )
 WHOLE_REFERENCE: Final = re.compile(rf"\$\{{{REFERENCE.pattern}\}}")
+WHOLE_DATA_SOURCE: Final = re.compile(r"(data\.[a-z0-9]+_\w+)\.[\w-]+(?![\w.-])")
+"""A data source without an attribute, as with `count`. Its name, which a move changes, does not affect its result."""
 VARIABLE: Final = re.compile(r"(?<!\$)\$\{(?P<reference>var\.(?P<name>[\w-]+))}")
 CONDITION: Final = re.compile(r"\$\{(?:[\w.\[\]\"-]+ == [\w.\[\]\"-]+ \? [\w.\[\]\"-]+ : )+[\w.\[\]\"-]+\}")
 """A chain of conditional expressions that compare for equality."""
@@ -56,6 +58,7 @@ def _resolve_template(text: str, look_up: LookUp) -> Any:
         return look_up(_parse(whole))
     if CONDITION.fullmatch(text):
         return _choose(text[2:-1], lambda operand: resolve(f"${{{operand}}}", look_up))
+    text = WHOLE_DATA_SOURCE.sub(r"\1", text)
     text = VARIABLE.sub(lambda match: _interpolate(match, look_up), text)
     for match in reversed(_find_references(text)):
         text = f"{text[: match.start()]}{look_up(_parse(match))}{text[match.end() :]}"

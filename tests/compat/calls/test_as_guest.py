@@ -81,7 +81,8 @@ def test_everything_can_move_and_nothing_collides(cloud: str) -> None:
         if not re.match(r"terraform_data\.(handover|\w+_ready_)|aws_lambda_function", each.address)
     }
     assert len(changes) > 20
-    assert {address: change for address, change in changes.items() if change != (("no-op",),)} == {}
+    changed = [f"{address}: {change}" for address, change in changes.items() if change != (("no-op",),)]
+    assert not changed, "\n".join(changed)
 
 
 class ReferringGuest(Guest):
