@@ -126,7 +126,9 @@ def measure(run_terraform: Any, tmp_path: Any) -> Any:
         values = json.loads(RESOURCE_ATTRIBUTE.sub(stub_attribute, json.dumps(values)))
         document = {"variable": {"value": {"default": value}}, "locals": values | {"attribute": "x" * 60}}
         (tmp_path / "main.tf.json").write_text(json.dumps(document), "utf-8")
-        return int(run_terraform("console", text="max([for each in local.carriers : length(each)]...)"))
+        return int(
+            run_terraform("console", text="max([for each in local.carriers : length(each)]...)").split()[0]
+        )
 
     return measure_carriers
 

@@ -18,6 +18,7 @@ from aether_infra.cluster.api_keys import insert_key_list
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.releases import RELEASES
 from aether_infra.cluster.scripts import strip_comments, strip_python_comments
+from aether_infra.digitalocean.user_data import exchange_script
 from aether_infra.review.plan import is_summary
 
 Lines = dict[str, list[str]]
@@ -46,9 +47,9 @@ def _sources() -> dict[str, str]:
         *package.rglob("*.sh"),
         package / "cluster/update_guard.py",
         package / "cluster/update_machine.py",
-        package / "digitalocean/exchange.py",
     ]
-    found = {}
+    exchange = exchange_script().strip()
+    found = {exchange: f"<digitalocean/exchange.py, sha256 {_digest(exchange)}>"}
     for path in paths:
         source = path.read_text("utf-8")
         stripped = strip_python_comments(source) if path.suffix == ".py" else strip_comments(source)
