@@ -11,7 +11,6 @@ from aether_infra.review.finding import Finding, destructive
 from aether_infra.review.plan import Plan, ResourceChange
 from aether_infra.review.stack import Stack
 
-COMPARISON: Final = re.compile(r'\$\{self\.output\.(?P<key>\w+) (?P<operator>[=!]=) "(?P<value>[^"]*)"}')
 SUBSET: Final = re.compile(r"\$\{length\(setsubtract\(self\.(?P<argument>\w+),")
 
 
@@ -32,18 +31,15 @@ def _fill_in(message: str, change: ResourceChange) -> str:
 
 
 def _fails(condition: str, change: ResourceChange) -> bool:
-    """Evaluate a postcondition that compares a pinned value with the configured one, and return whether it fails."""
+    """Whether a postcondition fails. That of a pin does if its configured input differs from the recorded one."""
     pinned = change.change.before
-    if ACCOUNT in pinned.get("input", {}):  # Only the provider knows which account it reaches.
-        return False
-    if found := COMPARISON.fullmatch(condition):
-        value = pinned["input"][found["key"]]
-        if str(value).startswith("${terraform_data."):  # It copies another pin, whose own condition decides.
-            return False
-        return bool(value == found["value"]) != (found["operator"] == "==")
+    if "input" in change.ignored:
+        # Only the provider knows which account it reaches, and a copy of another pin leaves the decision to that.
+        is_copy = any(str(value).startswith("${terraform_data.") for value in pinned["input"].values())
+        return not (ACCOUNT in pinned["input"] or is_copy)
     if found := SUBSET.match(condition):
         # The condition can allow more than the argument lists, as for a node group that spans several zones.
         name = found["argument"]
         unlisted = set(pinned[name]) - set(change.ignored.get(name, pinned[name]))
         return any(str(each).strip("${}") not in condition for each in unlisted)
-    return "input" in change.ignored
+    return False
