@@ -225,7 +225,8 @@ def test_fargate_survives_failed_updates_and_a_lost_state(project: Project, aws:
 def test_cdktf_alone_creates_and_deletes_a_cluster(project: Project, aws: str) -> None:
     def list_resources() -> list[str]:
         state = json.loads((project.directory / "terraform.shop-aws.tfstate").read_bytes())
-        return [each["name"] for each in state["resources"] if each["mode"] == "managed"]
+        managed = (each for each in state["resources"] if each["mode"] == "managed")
+        return [each["name"] for each in managed if each["type"].startswith("aws_")]
 
     project.run(
         "aether-infra init --cloud aws --name shop --access-logs=false --flow-logs=false --nat single --yes"
@@ -237,7 +238,7 @@ def test_cdktf_alone_creates_and_deletes_a_cluster(project: Project, aws: str) -
     assert "aether-destroy-guard" in output[-1500:]
     project.edit("[cloud]\n", "[cloud]\nprotect = false\n")
     assert "Nothing was deleted" in project.run("cdktf destroy aws --auto-approve", 1)
-    assert {*deployed} - {*list_resources()} <= {"protected", "ports"}  # These exist only in the state.
+    assert list_resources() == deployed
     project.run("cdktf deploy aws --auto-approve")
     project.run("cdktf destroy aws --auto-approve")
     assert (list_resources(), count_vpcs(aws)) == ([], 0)
