@@ -39,6 +39,7 @@ from aether_infra.azure.registry import Registry
 from aether_infra.azure.resource_group import AnyResourceGroup, placement
 from aether_infra.azure.secrets import allow_secret_map
 from aether_infra.azure.security_group import collapse_cidrs
+from aether_infra.cluster.names import contains_token
 from aether_infra.config.cloud import MaintenanceWindow
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
 from aether_infra.kubernetes.managed import PoolSpec, highest_version, look_up, plan_node_pools
@@ -92,10 +93,11 @@ class _Upgrades:
     @property
     def arguments(self) -> dict[str, Any]:
         """The cluster's arguments for automatic upgrades and their maintenance windows."""
+        day = self.maintenance.day
         weekly = {
             "frequency": "Weekly",
             "interval": 1,
-            "day_of_week": self.maintenance.day.capitalize(),
+            "day_of_week": Fn.title(day) if contains_token(day) else day.capitalize(),
             "start_time": self.maintenance.start,
             "utc_offset": "+00:00",
             "duration": self.maintenance.hours,

@@ -167,7 +167,7 @@ def find_vm_problems(zones: Sequence[str], **sizes: str | None) -> Iterator[str]
         if size is not None and not size.startswith("Standard_") and not Token.is_unresolved(size):
             yield f"{name} must be {VM_SIZE.description}; got {size!r}"
     if is_unknown(zones):
-        yield 'zones must be known at synthesis: pass a list such as ["1", "2", "3"]'
+        yield 'zones must be known at synthesis: pass a list such as ["1", "2", "3"], not a reference'
 
 
 def find_secret_problems(secrets: Mapping[str, str] | None) -> Iterator[str]:

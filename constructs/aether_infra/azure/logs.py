@@ -21,6 +21,7 @@ from constructs import Construct
 
 from aether_infra.azure.resource_group import AnyResourceGroup, id_part, placement
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
+from aether_infra.terraform.arguments import find_references, reject
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.signature import validated
@@ -86,6 +87,7 @@ class Logs(Component):
         protect: bool = True,
         **meta: Unpack[MetaArguments],
     ) -> None:
+        reject(find_references(source=source))
         provider = meta.pop("provider", None) if workspace_id else None
         super().__init__(scope, id_, **meta)
         self.claim_name("data collection rule", name, resource_group)

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from typing import Unpack
 
-from cdktf import TerraformResourceLifecycle
+from cdktf import Fn, TerraformResourceLifecycle
 from cdktf_cdktf_provider_azurerm.container_registry import ContainerRegistry
 from constructs import Construct
 
 from aether_infra.azure.config import DEFAULTS, RegistryTier
 from aether_infra.azure.protection import add_lock
 from aether_infra.azure.resource_group import AnyResourceGroup, placement, unique_suffix
+from aether_infra.cluster.names import contains_token
 from aether_infra.compat.deprecated import warn_deprecated
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.protection import add_protection
@@ -53,11 +54,14 @@ class Registry(Component):
         if zonal is not None:
             warn_deprecated("Registry(zonal=)", "remove the argument, which has no effect")
         self.claim_name("container registry", name or repository, None if name else resource_group)
+        prefix = (
+            Fn.replace(repository, "-", "") if contains_token(repository) else repository.replace("-", "")
+        )
         premium = tier == "Premium"
         self.registry = ContainerRegistry(
             self,
             "Resource",
-            name=name or f"{repository.replace('-', '')}{unique_suffix(resource_group)}",
+            name=name or f"{prefix}{unique_suffix(resource_group)}",
             sku=tier,
             admin_enabled=False,
             anonymous_pull_enabled=False,

@@ -9,7 +9,6 @@ from cdktf_cdktf_provider_digitalocean.data_digitalocean_vpc import DataDigitalo
 from cdktf_cdktf_provider_digitalocean.vpc import Vpc
 from constructs import Construct
 
-from aether_infra.cluster.names import contains_token
 from aether_infra.config.keys import check_of
 from aether_infra.digitalocean.config import DEFAULTS, DigitaloceanConfig
 from aether_infra.digitalocean.ranges import claim_range, free_range
@@ -18,6 +17,7 @@ from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.signature import validated
+from aether_infra.terraform.strings import contains_unknown
 
 
 class Network(Component):
@@ -105,21 +105,17 @@ class ExistingNetwork(Component):
     ) -> None:
         super().__init__(scope, id_, **meta)
         self.region = region
-        self.vpc = DataDigitaloceanVpc(
-            self,
-            "Resource",
-            id=vpc_id,
-            lifecycle=TerraformResourceLifecycle(
-                postcondition=[
-                    Postcondition(
-                        condition=f"${{self.region == {to_operand(self, 'region', region)}}}",
-                        error_message=f"The VPC is not in {region}. Set region to the VPC's region.",
-                    )
-                ]
-            ),
+        self.vpc = DataDigitaloceanVpc(self, "Resource", id=vpc_id)
+        # A condition defers a lookup to the apply whenever a referenced resource changes, so nothing may read that one.
+        checked = (
+            DataDigitaloceanVpc(self, "check", id=vpc_id) if contains_unknown(vpc_id, region) else self.vpc
         )
-        # The postcondition defers the lookup to the apply whenever the resource behind a reference changes.
-        self.network_id = vpc_id if contains_token(vpc_id) else self.vpc.id
+        in_region = Postcondition(
+            condition=f"${{self.region == {to_operand(self, 'region', region)}}}",
+            error_message=f"The VPC is not in {region}. Set region to the VPC's region.",
+        )
+        checked.lifecycle = TerraformResourceLifecycle(postcondition=[in_region])
+        self.network_id = self.vpc.id
         self.cidr = self.ip_range = self.vpc.ip_range
 
 

@@ -8,7 +8,7 @@ from datetime import datetime, timedelta
 from typing import Any, Final, Unpack
 
 from attrs import frozen
-from cdktf import Fn, ITerraformDependable, TerraformResourceLifecycle, Token
+from cdktf import Fn, ITerraformDependable, Op, TerraformResourceLifecycle, Token
 from cdktf_cdktf_provider_google.container_cluster import (
     ContainerCluster,
     ContainerClusterMaintenancePolicyRecurringWindow,
@@ -367,6 +367,14 @@ def _find_network_problems(network: AnyNetwork | None) -> Iterator[str]:
 
 def _weekly_window(window: GkeMaintenance) -> ContainerClusterMaintenancePolicyRecurringWindow:
     """Convert the window to an RFC 5545 recurrence. A fixed start date keeps the output deterministic."""
+    if contains_token(window.day + window.start) or Token.is_unresolved(window.hours):
+        day = Op.add(Fn.index(list(DAYS), window.day), 1)
+        start_time = Fn.format("2024-01-0%dT%s:00Z", [day, window.start])
+        return ContainerClusterMaintenancePolicyRecurringWindow(
+            start_time=start_time,
+            end_time=Fn.timeadd(start_time, Fn.format("%dh", [window.hours])),
+            recurrence=f"FREQ=WEEKLY;BYDAY={Fn.upper(Fn.substr(window.day, 0, 2))}",
+        )
     monday = datetime.fromisoformat(f"2024-01-01T{window.start}:00")
     start = monday + timedelta(days=DAYS.index(window.day))
     return ContainerClusterMaintenancePolicyRecurringWindow(

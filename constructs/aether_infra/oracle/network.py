@@ -10,6 +10,7 @@ from typing import Any, Final, TypeAlias, Unpack
 from cdktf import Fn, Token
 from constructs import Construct
 
+from aether_infra.cluster.names import contains_token
 from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.config.keys import check_of
 from aether_infra.oracle.bindings.core_default_security_list import CoreDefaultSecurityList
@@ -34,6 +35,7 @@ from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.pinning import pin_value
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.signature import validated
+from aether_infra.terraform.strings import to_expression, to_token
 
 SUBNETS: Final = {"api": (6, 0), "load-balancer": (6, 1), "machines": (2, 1), "nodes": (1, 1)}
 """Maps each subnet's role to the `newbits` and `netnum` arguments of Terraform's `cidrsubnet`."""
@@ -233,5 +235,9 @@ def _subnet_cidr(cidr: str, bits: int, position: int) -> str:
 
 def dns_label(name: str) -> str:
     """Derive a DNS label for a VCN or subnet, which allows at most 15 letters and digits."""
+    if contains_token(name):
+        label = f'replace({to_expression(name)}, "-", "")'
+        shortened = f'format("%.9s%.6s", {label}, sha256({to_expression(name)}))'
+        return to_token(f"length({label}) <= 15 ? {label} : {shortened}")
     label = name.replace("-", "")
     return label if len(label) <= 15 else label[:9] + hashlib.sha256(name.encode()).hexdigest()[:6]  # noqa: PLR2004

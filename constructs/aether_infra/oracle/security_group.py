@@ -8,6 +8,7 @@ from typing import Any, Final, Literal, TypeAlias
 from cdktf import Annotations, ITerraformIterator, TerraformResourceLifecycle, Token
 from constructs import Construct
 
+from aether_infra.cluster.names import contains_token
 from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.oracle.bindings.core_network_security_group import CoreNetworkSecurityGroup
 from aether_infra.oracle.bindings.core_network_security_group_security_rule import (
@@ -15,7 +16,8 @@ from aether_infra.oracle.bindings.core_network_security_group_security_rule impo
 )
 from aether_infra.oracle.compartment import Compartment
 from aether_infra.oracle.network import AnyNetwork
-from aether_infra.terraform.arguments import is_unknown, iterate_list
+from aether_infra.terraform.arguments import find_references, is_unknown, iterate_list, reject
+from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.replacement import defer_deletion
 
 Ports: TypeAlias = int | tuple[int, int] | None
@@ -43,6 +45,8 @@ class SecurityGroup(Construct):
     ) -> None:
         super().__init__(scope, id_)
         self.name = name
+        # Rules have the name of their peer in their construct id, which cannot contain a token.
+        self._label = original_node(self).path if contains_token(name) else name
         self.group = CoreNetworkSecurityGroup(
             self,
             "Resource",
@@ -70,10 +74,10 @@ class SecurityGroup(Construct):
             ports: a port, or the first and last port of a range. Default: all.
         """
         self.add_rule(
-            "INGRESS", source.name, source.id, "NETWORK_SECURITY_GROUP", protocol=protocol, ports=ports
+            "INGRESS", source._label, source.id, "NETWORK_SECURITY_GROUP", protocol=protocol, ports=ports
         )
         source.add_rule(
-            "EGRESS", self.name, self.id, "NETWORK_SECURITY_GROUP", protocol=protocol, ports=ports
+            "EGRESS", self._label, self.id, "NETWORK_SECURITY_GROUP", protocol=protocol, ports=ports
         )
 
     def add_ingress_rule(self, cidr: str, port: int) -> None:
@@ -126,6 +130,7 @@ class SecurityGroup(Construct):
             ports: a port, or the first and last port of a range. Default: all.
             for_each: an iterator that `peer` refers to, to create one rule per item.
         """
+        reject(find_references(direction=direction, name=name, protocol=protocol))
         first, last = ports if isinstance(ports, tuple) else (ports, ports)
         end = "source" if direction == "INGRESS" else "destination"
         options: dict[str, Any] = {end: peer, f"{end}_type": type_}

@@ -15,8 +15,9 @@ from real_terraform import terraform
 from stack_json import resources
 from team_stacks import TeamStack
 
-from aether_infra import digitalocean
+from aether_infra import digitalocean, gcp, oracle
 from aether_infra.oracle.instance import machine_settings
+from aether_infra.oracle.network import dns_label
 from aether_infra.terraform.strings import escape_template
 
 pytestmark = pytest.mark.terraform
@@ -97,3 +98,22 @@ def test_an_oracle_instance_logs_in_only_to_oracle_s_registry(image, logins, tmp
     document = json.loads(Testing.synth(stack))
     script = 'log_in() { echo "$1"; }\n' + evaluate(tmp_path, document, document["locals"]["command"])
     assert subprocess.check_output(["sh", "-euc", script], text=True, timeout=60).split() == logins
+
+
+@pytest.mark.parametrize("name", ["my-shop", "a-name-of-more-than-15-letters"])
+def test_a_vcn_has_the_same_dns_label_with_a_reference(name: str, tmp_path: Path) -> None:
+    stack = TeamStack(Testing.app(), "shop", "oracle", "VmCluster")
+    oracle.Network(stack, "network", name=add_variable(stack, name).string_value, **stack.add_parts())
+    assert evaluate_argument(tmp_path, stack, "oci_core_vcn", "dns_label") == dns_label(name)
+
+
+def test_gke_s_maintenance_day_can_be_a_reference(tmp_path: Path) -> None:
+    stack = TeamStack(Testing.app(), "shop", "gcp", "GkeCluster")
+    day = add_variable(stack, "tuesday").string_value
+    stack.add_cluster("orders", maintenance=gcp.GkeMaintenance(day=day, start="22:30"))
+    policy = evaluate_argument(tmp_path, stack, "google_container_cluster", "maintenance_policy")
+    assert policy["recurring_window"] == {
+        "start_time": "2024-01-02T22:30:00Z",
+        "end_time": "2024-01-03T10:30:00Z",
+        "recurrence": "FREQ=WEEKLY;BYDAY=TU",
+    }
