@@ -11,8 +11,11 @@ ARG EXTRA
 COPY pyproject.toml README.md LICENSE /source/
 COPY constructs /source/constructs
 COPY constraints.txt /source/
-RUN test -n "$EXTRA" || { echo "select a cloud, for example with --build-arg EXTRA=runtime-aws" >&2; exit 1; } \
-    && python -m venv /opt/aether-infra \
+# pip only warns of an unknown extra, and the image would then fail at its first start.
+RUN extras=$(grep -o '^runtime-[a-z]*' /source/pyproject.toml) \
+    && echo "$EXTRA" | tr , '\n' | grep -qxF "$extras" \
+    || { echo "set --build-arg EXTRA to one of these:" $extras >&2; exit 1; }
+RUN python -m venv /opt/aether-infra \
     && /opt/aether-infra/bin/pip install --no-cache-dir \
         --constraint /source/constraints.txt "/source[$EXTRA]"
 
