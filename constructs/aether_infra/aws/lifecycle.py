@@ -15,6 +15,7 @@ LIFECYCLE: Final = kubernetes_versions(
         ("1.33", date(2026, 7, 29)),
         ("1.34", date(2026, 12, 2)),
         ("1.35", date(2027, 3, 27)),
+        ("1.36", date(2027, 8, 2)),
     ],
     event="end of standard support",
     source="https://endoflife.date/amazon-eks",

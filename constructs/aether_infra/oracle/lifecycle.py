@@ -18,7 +18,12 @@ LIFECYCLE: Final = (
     ),
     # Oracle announces no dates: support ends about 30 days after OKE adds the third later minor version.
     *kubernetes_versions(
-        [("1.34", date(2026, 10, 27)), ("1.35", date(2027, 2, 28)), ("1.36", date(2027, 6, 28))],
+        [
+            ("1.34", date(2026, 10, 27)),
+            ("1.35", date(2027, 2, 28)),
+            ("1.36", date(2027, 6, 28)),
+            ("1.37", date(2027, 10, 28)),
+        ],
         source="https://endoflife.date/kubernetes",
         event="upstream end of life",
     ),
