@@ -66,11 +66,15 @@ def resources(document: Document) -> Iterator[tuple[str, str, dict[str, Any]]]:
 
 
 def _expand_dynamic_blocks(value: Any) -> Any:
-    """Replace each dynamic block of a dictionary by one block with its content."""
+    """Replace each dynamic block by one block with its content, after the static blocks of that name."""
+    if isinstance(value, list):
+        return [_expand_dynamic_blocks(each) for each in value]
     if not isinstance(value, dict):
         return value
-    expanded = {name: _expand_dynamic_blocks(each) for name, each in value.items() if name != "dynamic"}
-    return expanded | {name: each["content"] for name, each in value.get("dynamic", {}).items()}
+    expanded = {name: _expand_dynamic_blocks(each) for name, each in value.items()}
+    for name, each in expanded.pop("dynamic", {}).items():
+        expanded[name] = [*expanded[name], each["content"]] if name in expanded else each["content"]
+    return expanded
 
 
 def manifests(document: Document) -> Iterator[dict[str, Any]]:

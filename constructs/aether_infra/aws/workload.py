@@ -13,8 +13,8 @@ from aether_infra.aws.load_balancer import LoadBalancer
 from aether_infra.aws.secrets import SECRET_ARN_PARTS
 from aether_infra.aws.stack import AwsStack
 from aether_infra.config.aether_config import AetherConfig
-from aether_infra.kubernetes.aether_workload import StoredSecrets
 from aether_infra.kubernetes.names import NODE_PORTS
+from aether_infra.kubernetes.node_secrets import StoredSecrets
 from aether_infra.kubernetes.pools import NODE_POOL, SPOT_POOL, on_pool
 from aether_infra.kubernetes.stack import WorkloadStack
 from aether_infra.terraform.strings import encode_json

@@ -18,7 +18,7 @@ from aether_infra.azure.tags import disk_tag_parameters
 from aether_infra.azure.vm_sizes import disk_type
 from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.config.aether_config import AetherConfig
-from aether_infra.kubernetes.aether_workload import StoredSecrets
+from aether_infra.kubernetes.node_secrets import StoredSecrets
 from aether_infra.kubernetes.pools import NODE_POOL, SPOT_POOL, on_pool, toleration
 from aether_infra.kubernetes.stack import WorkloadStack
 from aether_infra.terraform.addresses import Port

@@ -8,7 +8,7 @@ from aether_infra.lazy_imports import import_on_use, read_exports
 
 if TYPE_CHECKING:
     from aether_infra.kubernetes.aether_workload import AetherWorkload as AetherWorkload
-    from aether_infra.kubernetes.aether_workload import StoredSecrets as StoredSecrets
+    from aether_infra.kubernetes.node_secrets import StoredSecrets as StoredSecrets
     from aether_infra.kubernetes.pools import on_pool as on_pool
     from aether_infra.kubernetes.resource import KubernetesProvider as KubernetesProvider
     from aether_infra.kubernetes.resource import KubernetesResource as KubernetesResource

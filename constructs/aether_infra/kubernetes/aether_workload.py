@@ -2,37 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, Literal, Unpack
 
-from attrs import frozen
 from cdktf import TerraformResourceLifecycle
 from constructs import Construct
 
-from aether_infra.cluster.api_keys import CLIENT_KEY, missing_variables
 from aether_infra.cluster.cluster import USER_ID
 from aether_infra.cluster.markers import MANAGEMENT
 from aether_infra.cluster.names import resource_name
-from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.cluster.sizes import memory_for_heap
 from aether_infra.cluster.tags import Role
 from aether_infra.config.checks import network, string
 from aether_infra.config.cluster_facts import Exposure
 from aether_infra.config.node import MEMORY, NAMESPACE, OBJECT_NAME, parse_memory
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
+from aether_infra.kubernetes import traffic
+from aether_infra.kubernetes.blocks import merge_blocks
 from aether_infra.kubernetes.config import DEFAULTS
 from aether_infra.kubernetes.names import (
-    CLIENT_LABEL,
-    CLIENT_SECRET,
-    GENERATED_SECRET,
-    HEADLESS_SERVICE,
     SERVICE,
     SERVICE_ACCOUNT,
-    SERVING_LABEL,
-    SETTINGS,
-    SETTINGS_ANNOTATION,
-    STATEFUL_SET,
-    STORED_SECRET,
     WORKER_DEPLOYMENT,
     core_pod_names,
     node_labels,
@@ -40,20 +30,22 @@ from aether_infra.kubernetes.names import (
     tag_labels,
 )
 from aether_infra.kubernetes.namespace import Namespace
+from aether_infra.kubernetes.node_pods import NodePods
+from aether_infra.kubernetes.node_secrets import NodeSecrets, StoredSecrets
 from aether_infra.kubernetes.pod import (
-    CONTAINER_SECURITY,
     FOREIGN_ANNOTATIONS,
+    describe_sidecar,
     environment_blocks,
-    literal,
     pod_security,
-    pod_template,
-    pull_policy,
     unknown_tag_labels,
 )
 from aether_infra.kubernetes.resource import KubernetesResource, role_binding
 from aether_infra.kubernetes.rollout_gate import RolloutGate
+from aether_infra.kubernetes.settings import add_settings
+from aether_infra.kubernetes.stateful_set import StatefulSet
+from aether_infra.kubernetes.workers import add_autoscaler, add_workers
 from aether_infra.terraform.addresses import Port
-from aether_infra.terraform.arguments import as_reference, check_argument, check_items, is_unknown
+from aether_infra.terraform.arguments import check_argument, check_items, find_references, reject
 from aether_infra.terraform.builtin import DataResource, resource_address
 from aether_infra.terraform.cluster_construct import (
     ClusterArguments,
@@ -66,49 +58,15 @@ from aether_infra.terraform.restart_guard import guard_restarts
 from aether_infra.terraform.roles import assign_role
 from aether_infra.terraform.signature import validated
 from aether_infra.terraform.stack import ClusterStack
-from aether_infra.terraform.strings import encode_json, escape_template
-from aether_infra.terraform.unknown_maps import expand_key_names
-from aether_infra.terraform.write_only import generate_api_keys
+from aether_infra.terraform.strings import encode_json
 
 PRIORITIES: Final[Mapping[Role, int]] = {"core": 1_000_000, "worker": 1_000}
 """When capacity runs out, Kubernetes preempts workers to schedule core nodes."""
-ROLLOUT_MINUTES: Final = 10
-"""How long Terraform waits for each core node, including provisioning its VM and volume and pulling the image."""
-CSI_DRIVER: Final = "secrets-store.csi.k8s.io"
 FOREIGN_ACCOUNT_SECRETS: Final = ("image_pull_secret", "secret")
 """Service account attributes to ignore, because platforms such as OpenShift add their own entries."""
 SECRET: Final = string(
     rf"{OBJECT_NAME}/[A-Za-z0-9._-]{{1,253}}", "a key of a Kubernetes secret", "database/password"
 )
-
-
-@frozen(kw_only=True)
-class StoredSecrets:
-    """Secrets in a cloud's secret store. The Secrets Store CSI driver copies them into a Kubernetes secret.
-
-    Source: https://secrets-store-csi-driver.sigs.k8s.io/topics/sync-as-kubernetes-secret
-    """
-
-    provider: str
-    """Name of the driver's provider: `aws` or `azure`."""
-    parameters: Mapping[str, str]
-    """Parameters of that provider. They list the objects to copy."""
-    objects: Mapping[str, str]
-    """Name of the object that holds the value, by environment variable."""
-
-
-@frozen(kw_only=True)
-class _PodSettings:
-    """The arguments of `AetherWorkload` that shape the pods of both roles."""
-
-    zones: int
-    single_host: bool
-    drain_seconds: int
-    stop_seconds: int
-    resources: Mapping[str, Mapping[str, str]]
-    labels: Mapping[str, str]
-    annotations: Mapping[str, str]
-    mounts_secrets: bool
 
 
 class AetherWorkload(ClusterConstruct):
@@ -126,12 +84,15 @@ class AetherWorkload(ClusterConstruct):
         single_host: whether the core nodes may share a Kubernetes node, for a trial that tolerates no host failure.
         resources: `requests` and `limits` of a node; default: enough memory for the heap, and 0.5 to 2 CPUs.
         pod: additional arguments of the pod `spec`, such as `node_selector`. `on_pool` returns those for a node pool.
+            They are merged with the defaults: your values win, lists of blocks are joined, and None removes a default.
         worker_pod: the same for workers; default: `pod`.
         pod_labels: additional pod labels, such as those for a cloud's workload identity.
         pod_annotations: additional pod annotations.
         run_as_user: user and group ID of the containers; None lets the platform assign them, as OpenShift does.
         namespace_only: whether to create no cluster-scoped objects. The namespace must already exist, and the pods get
             no priority classes.
+        rollout_gate: whether Terraform pauses an update while a core node is down, and fails one that is unfinished.
+            The deploying principal then needs the permission to get pods and endpoints.
         service_account_annotations: annotations of the nodes' service account, such as a workload identity's role.
         secrets: existing Secrets in the namespace as `<name>/<key>`, by environment variable. API keys are generated
             unless `AETHER_API_KEYS` is among them.
@@ -185,6 +146,7 @@ class AetherWorkload(ClusterConstruct):
         pod_annotations: Mapping[str, str] | None = None,
         run_as_user: int | None = USER_ID,
         namespace_only: bool = DEFAULTS.namespace_only,
+        rollout_gate: bool = DEFAULTS.rollout_gate,
         service_account_annotations: Mapping[str, str] | None = None,
         secrets: Mapping[str, str] | None = None,
         stored_secrets: StoredSecrets | None = None,
@@ -209,63 +171,59 @@ class AetherWorkload(ClusterConstruct):
         self.security_context = pod_security(run_as_user)
         self.storage_class = storage_class
         self._protect = protect
-        self._pod_names = core_pod_names(self.cluster.core_nodes)
         self._add_namespace(namespace, tags)
         self.priority_classes = {} if namespace_only else self._add_priority_classes(namespace)
-        dependencies = [
-            self._allow_traffic(),
-            *self._add_services(),
-            *self._add_secrets(secrets, stored_secrets),
-        ]
+        self._secrets = NodeSecrets(self, self.metadata, given=secrets or {}, stored=stored_secrets)
+        self.secrets = self._secrets.references
+        self.keys_revision = self._secrets.revision
         self._add_service_account(service_account_annotations)
-        template = self._describe_pods(
-            _PodSettings(
-                zones=zones,
-                single_host=single_host,
-                drain_seconds=drain_seconds,
-                stop_seconds=stop_seconds,
-                resources=self._size_container(resources),
-                labels=pod_labels or {},
-                annotations=pod_annotations or {},
-                mounts_secrets=bool(stored_secrets),
-            )
+        pods = NodePods(
+            cluster=self.cluster,
+            image=self.image,
+            settings=add_settings(self._add, self.cluster, self.domain),
+            secrets=self._secrets,
+            mounts_secrets=bool(stored_secrets),
+            service_account=self._service_account.name,
+            security_context=self.security_context,
+            priority_classes=self.priority_classes,
+            zones=zones,
+            single_host=single_host,
+            drain_seconds=drain_seconds,
+            stop_seconds=stop_seconds,
+            resources=self._size_container(resources),
+            labels={**self.metadata["labels"], **(pod_labels or {})},
+            annotations=pod_annotations or {},
         )
-        self.stateful_set = self._add_core_nodes(template("core", pod or {}), dependencies, data_volume_gib)
-        self._protect_core_nodes()
-        self._add_disruption_budget("core", "aether-pdb", "1")
+        core_nodes = self._add_core_nodes(pods.template("core", pod), data_volume_gib)
+        self.stateful_set: KubernetesResource = core_nodes
+        after = [core_nodes, *self._guard_updates(core_nodes, namespace, rollout_gate=rollout_gate)]
         self.deployment: KubernetesResource | None = None
+        autoscaler = autoscaler and bool(self.cluster.max_workers)
         if self.cluster.can_grow:
-            autoscaler = autoscaler and bool(self.cluster.max_workers)
-            self.deployment = self._add_workers(
-                template("worker", worker_pod or pod or {}), autoscaler=autoscaler
+            template = pods.template("worker", worker_pod or pod)
+            self.deployment = add_workers(
+                self, self._add, self.cluster, template, autoscaler=autoscaler, after=after
             )
-            if autoscaler:
-                self._add_autoscaler(cpu_target_millicores, scale_out_seconds, scale_in_seconds)
-                self._add_disruption_budget("worker", f"{WORKER_DEPLOYMENT}-pdb", "25%")
+        if autoscaler:
+            add_autoscaler(
+                self._add,
+                self.cluster,
+                cpu_target_millicores=cpu_target_millicores,
+                scale_out_seconds=scale_out_seconds,
+                scale_in_seconds=scale_in_seconds,
+            )
+            self._add_disruption_budget("worker", f"{WORKER_DEPLOYMENT}-pdb", "25%")
         self._finish()
 
     def _add_namespace(self, namespace: str, tags: Mapping[str, str] | None) -> None:
         """Add the namespace, and derive the names and the metadata of everything in it."""
         cluster = self.cluster
-        self._namespace_name = namespace
         self.domain = f"{namespace}.svc"
         self.application_url = f"http://{SERVICE}.{self.domain}:{cluster.ports.application}"
         labels = tag_labels(tags or {}) | unknown_tag_labels(tags) | object_labels(cluster.name)
         annotations = {"aether-infra/tags": encode_json(tags)} if tags else {}
         self.namespace = Namespace(self, "namespace", name=namespace, labels=labels, annotations=annotations)
         self.metadata: dict[str, Any] = {"namespace": self.namespace.name, "labels": labels}
-
-    def _add_secrets(
-        self, secrets: Mapping[str, str] | None, stored_secrets: StoredSecrets | None
-    ) -> list[KubernetesResource]:
-        """Add the keys and the secrets from the cloud's store. Returns the objects that the pods must wait for."""
-        dependencies = []
-        self._own_secrets = dict(secrets or {})
-        if stored_secrets:
-            dependencies.append(self._add_stored_secrets(stored_secrets))
-            self._own_secrets |= {name: f"{STORED_SECRET}/{name}" for name in stored_secrets.objects}
-        self.secrets, self.keys_revision = self._add_keys(self._own_secrets)
-        return dependencies
 
     def _add_service_account(self, annotations: Mapping[str, str] | None) -> None:
         self._role: KubernetesResource | None = None
@@ -291,58 +249,6 @@ class AetherWorkload(ClusterConstruct):
             self._check_heap(parse_memory(str(limit)), "the memory limit in resources")
         return resources
 
-    def _describe_pods(self, given: _PodSettings) -> Callable[[Role, Mapping[str, Any]], dict[str, Any]]:
-        """Add the settings, and return a function that builds a role's pod template from further `spec` arguments."""
-        settings = self._add_settings()
-        container: dict[str, Any] = {
-            "image": self.image,
-            "resources": given.resources,
-            "env_from": [{"config_map_ref": {"name": settings.name}}],
-            **environment_blocks({}, self.secrets),
-            "volume_mount": [{"name": "peers", "mount_path": "/run/aether", "read_only": True}],
-        }
-        # Running pods notice new core nodes in this file, and restart one at a time (see `resize-cluster.sh`).
-        peers = {"name": settings.name, "items": [{"key": "CLUSTER_PEERS", "path": "peers"}]}
-        # The peers stay out of the digest. Otherwise a scale-in would restart one pod while it deletes others.
-        digest = settings.digest(self.image, self.keys_revision, without=("CLUSTER_PEERS", "PEERS"))
-        spec: dict[str, Any] = {
-            "service_account_name": self._service_account.name,
-            "automount_service_account_token": False,
-            "security_context": self.security_context,
-            "termination_grace_period_seconds": given.stop_seconds,
-            "volume": [{"name": "peers", "config_map": peers}],
-        }
-        if given.mounts_secrets:  # The driver syncs the Secret only while a container mounts this volume.
-            container["volume_mount"].append(
-                {"name": "secrets", "mount_path": "/run/secrets/aether", "read_only": True}
-            )
-            attributes = {"secretProviderClass": STORED_SECRET}
-            driver = {"driver": CSI_DRIVER, "read_only": True, "volume_attributes": attributes}
-            spec["volume"].append({"name": "secrets", "csi": driver})
-
-        labels = self.metadata["labels"]
-
-        def template(role: Role, pod: Mapping[str, Any]) -> dict[str, Any]:
-            volumes = [*spec["volume"], *pod.get("volume", ())]
-            return pod_template(
-                self.cluster,
-                role,
-                zones=given.zones,
-                single_host=given.single_host,
-                drain_seconds=given.drain_seconds,
-                labels={**labels, **given.labels},
-                annotations={**given.annotations, SETTINGS_ANNOTATION: digest},
-                container=container,
-                spec={
-                    **spec,
-                    "priority_class_name": self.priority_classes.get(role),
-                    **pod,
-                    "volume": volumes,
-                },
-            )
-
-        return template
-
     @validated()
     def add_sidecar(
         self,
@@ -366,7 +272,7 @@ class AetherWorkload(ClusterConstruct):
             environment: its environment variables.
             secrets: Kubernetes secrets in the namespace as `<name>/<key>`, by environment variable.
             memory_mib: its memory request and limit, in addition to the node's; default: none.
-            container: further arguments of the provider's `container` block, such as `port`.
+            container: further arguments of the provider's `container` block, such as `port`; merged like `pod`.
 
         Raises:
             ValueError: an argument is invalid, or the name is taken.
@@ -378,21 +284,8 @@ class AetherWorkload(ClusterConstruct):
         pods = self._pod_specs
         if any(each["name"] == name for each in pods[0]["container"]):
             raise ValueError(f"name {name!r} is already used by another container: choose a different one")
-        memory = {"memory": f"{memory_mib}Mi"}
-        sidecar = {
-            "name": name,
-            "image": image,
-            "image_pull_policy": pull_policy(image),
-            "args": [literal(word) for word in command],
-            **environment_blocks(environment or {}, secrets or {}),
-            "security_context": CONTAINER_SECURITY,
-            **({"resources": {"requests": memory, "limits": memory}} if memory_mib else {}),
-            **container,
-            "volume_mount": [
-                {"name": f"{name}-tmp", "mount_path": "/tmp"},  # noqa: S108 - in the container
-                *container.get("volume_mount", ()),
-            ],
-        }
+        sidecar = describe_sidecar(name, image=image, command=command, memory_mib=memory_mib)
+        sidecar = merge_blocks(sidecar | environment_blocks(environment or {}, secrets or {}), container)
         for pod in pods:
             pod["container"].append(sidecar)
             pod["volume"].append({"name": f"{name}-tmp", "empty_dir": {}})
@@ -459,30 +352,18 @@ class AetherWorkload(ClusterConstruct):
             The service.
         """
         self.allow(port, allowed_cidrs, name=port)
-        if spec.get("type", "LoadBalancer") == "LoadBalancer":
+        type_ = spec.get("type", "LoadBalancer")
+        if type_ == "LoadBalancer":
             self._warn_of_service(port, allowed_cidrs)
-        type_ = spec.setdefault("type", "LoadBalancer")
-        if type_ == "LoadBalancer" and ANYWHERE not in allowed_cidrs:
-            spec.setdefault("load_balancer_source_ranges", allowed_cidrs)
-        if type_ != "ClusterIP":
-            spec.setdefault("external_traffic_policy", "Local")  # preserves client addresses
-        selector = node_labels(self.cluster.name)
-        default_port = self.cluster.ports.management
-        if port == "application":
-            selector[SERVING_LABEL] = "true"
-            default_port = 80
-        ports = {
-            "name": port,
-            "port": service_port or default_port,
-            "target_port": port,
-            "node_port": node_port,
-        }
+        defaults = traffic.describe_external_service(
+            self.cluster, port, allowed_cidrs, type_=type_, service_port=service_port, node_port=node_port
+        )
         service = self._add(
             f"{port}-service",
             "service_v1",
             f"{SERVICE}-{port}",
             annotations=annotations,
-            spec={"selector": selector, "port": [ports], **spec},
+            spec=merge_blocks(defaults, spec),
             timeouts={"create": "20m"},
         )
         if port == "management":
@@ -501,31 +382,29 @@ class AetherWorkload(ClusterConstruct):
             name: suffix of the network policy's name.
         """
         check_items("cidrs", cidrs, network())
-        rule: dict[str, Any] = {"ports": [{"port": str(getattr(self.cluster.ports, port))}]}
-        # A rule without `from` admits all traffic, so an empty list must produce no rule.
-        if is_unknown(cidrs):
-            source = {"from": [{"ip_block": {"cidr": "${ingress.value}"}}], **rule}
-            each = {"ingress": {"for_each": as_reference(cidrs), "content": source}}
-            spec = self._add_network_policy(name, []).arguments["spec"]
-            del spec["ingress"]
-            spec["dynamic"] = each
-        else:
-            rule["from"] = [{"ip_block": {"cidr": cidr}} for cidr in cidrs]
-            self._add_network_policy(name, [rule] if cidrs else [])
+        reject(find_references(name=name))
+        traffic.allow_cidrs(self._add, self.cluster, getattr(self.cluster.ports, port), cidrs, name=name)
 
     def allow_namespaces(self, *namespaces: str) -> None:
         """Let the pods of other namespaces reach the applications, such as an ingress controller."""
         check_items("namespaces", namespaces, NAMESPACE)
         for namespace in namespaces:
-            source = {"namespace_selector": {"match_labels": {"kubernetes.io/metadata.name": namespace}}}
-            rule = {"from": [source], "ports": [{"port": str(self.cluster.ports.application)}]}
             if not self.node.try_find_child(f"from-{namespace}-policy"):
-                self._add_network_policy(f"from-{namespace}", [rule])
+                traffic.allow_namespace(self._add, self.cluster, namespace)
 
     def restart_on_new_keys(self, deployment: KubernetesResource) -> None:
         """Replace a Deployment whenever the generated API keys are replaced, because pods read them only at startup."""
+        given = deployment.lifecycle or TerraformResourceLifecycle()
+        ignored = given.ignore_changes or []
         deployment.lifecycle = TerraformResourceLifecycle(
-            ignore_changes=list(FOREIGN_ANNOTATIONS), replace_triggered_by=[resource_address(self._keys)]
+            create_before_destroy=given.create_before_destroy,
+            prevent_destroy=given.prevent_destroy,
+            precondition=given.precondition,
+            postcondition=given.postcondition,
+            ignore_changes=ignored
+            if ignored == "all"
+            else [*dict.fromkeys([*ignored, *FOREIGN_ANNOTATIONS])],
+            replace_triggered_by=[*(given.replace_triggered_by or ()), resource_address(self._secrets.keys)],
         )
 
     @property
@@ -551,136 +430,48 @@ class AetherWorkload(ClusterConstruct):
             for role, priority in PRIORITIES.items()
         }
 
-    def _allow_traffic(self) -> KubernetesResource:
-        """Admit other nodes, the namespace to the applications, labeled pods to the API, and any pod to metrics."""
-        nodes = node_labels(self.cluster.name)
-        clients = {CLIENT_LABEL: "true"}
-        application = str(self.cluster.ports.application)
-        management = str(self.cluster.ports.management)
-        rules: list[dict[str, Any]] = [
-            {"from": [{"pod_selector": {"match_labels": nodes}}]},
-            {"from": [{"pod_selector": {}}], "ports": [{"port": application}]},
-            {"from": [{"pod_selector": {"match_labels": clients}}], "ports": [{"port": management}]},
-            {"from": [{"namespace_selector": {}}], "ports": [{"port": str(self.cluster.ports.health)}]},
-        ]
-        return self._add_network_policy("nodes", rules)
-
-    def _add_keys(self, given: Mapping[str, str]) -> tuple[dict[str, str], str]:
-        """Add Secrets with generated API keys, which appear in neither the plan nor the state.
-
-        Returns all secrets, where given ones override generated ones, and a revision that changes when Terraform
-        replaces the generated keys.
-        """
-        values = generate_api_keys(self, "api-key")
-        self._keys = self._add("keys", "secret_v1", GENERATED_SECRET, data_wo=values, data_wo_revision=1)
-        revision = self._keys.uid
-        secrets = {name: f"{GENERATED_SECRET}/{name}" for name in values} | dict(given)
-        if CLIENT_KEY in missing_variables(given):
-            value = {CLIENT_KEY: "${uuid()}"}
-            client = self._add("client-key", "secret_v1", CLIENT_SECRET, data_wo=value, data_wo_revision=1)
-            revision += client.uid
-            secrets[CLIENT_KEY] = f"{CLIENT_SECRET}/{CLIENT_KEY}"
-        return secrets, revision
-
     def _list_own_secrets(self) -> Mapping[str, str]:
-        return self._own_secrets
+        return self._secrets.given
 
-    def _add_stored_secrets(self, secrets: StoredSecrets) -> KubernetesResource:
-        objects = [{"key": name, "objectName": object_} for name, object_ in sorted(secrets.objects.items())]
-        manifest = {
-            "apiVersion": "secrets-store.csi.x-k8s.io/v1",
-            "kind": "SecretProviderClass",
-            "metadata": {"name": STORED_SECRET, **self.metadata},
-            "spec": {
-                "provider": secrets.provider,
-                "parameters": dict(secrets.parameters),
-                "secretObjects": [{"secretName": STORED_SECRET, "type": "Opaque", "data": objects}],
-            },
-        }
-        return KubernetesResource(self, "stored-secrets", "manifest", manifest=manifest)
-
-    def _add_settings(self) -> KubernetesResource:
-        """Add the environment variables that all nodes share."""
-        peers = self.cluster.peers(
-            {id_: f"{id_}.{HEADLESS_SERVICE}.{self.domain}" for id_ in self._pod_names}
-        )
-        environment = expand_key_names(self.cluster.environment(peers))
-        data = {name: escape_template(value) for name, value in environment.items()}
-        return self._add("settings", "config_map_v1", SETTINGS, data=data)
-
-    def _add_network_policy(self, name: str, rules: Sequence[Mapping[str, Any]]) -> KubernetesResource:
-        """Add an ingress policy for the nodes. Traffic that no policy admits is dropped."""
-        nodes = {"match_labels": node_labels(self.cluster.name)}
-        spec = {"policy_types": ["Ingress"], "pod_selector": nodes, "ingress": rules}
-        return self._add(f"{name}-policy", "network_policy_v1", f"{SERVICE}-{name}", spec=spec)
-
-    def _add_services(self) -> list[KubernetesResource]:
-        """Add the headless service that names the core nodes, and the service that other pods call."""
-        ports = self.cluster.ports
-        cluster = self.cluster.name
-        host_names = {
-            "cluster_ip": "None",
-            "publish_not_ready_addresses": True,  # core nodes are ready only after they have found each other
-            "selector": node_labels(cluster, "core"),
-            # A service mesh with strict mTLS admits traffic between pods only on the ports that are listed here.
-            "port": [
-                {"name": name, "port": getattr(ports, name)} for name in ("cluster", "management", "health")
-            ],
-        }
-        named_ports = {"application": ports.application, "management": ports.management}
-        serving = {
-            "selector": node_labels(cluster) | {SERVING_LABEL: "true"},
-            "port": [{"name": name, "port": port, "target_port": name} for name, port in named_ports.items()],
-        }
-        return [
-            self._add("headless-service", "service_v1", HEADLESS_SERVICE, spec=host_names),
-            self._add("service", "service_v1", SERVICE, spec=serving),
-        ]
-
-    def _add_core_nodes(
-        self, template: Mapping[str, Any], dependencies: Sequence[KubernetesResource], volume_gib: int
-    ) -> KubernetesResource:
-        """Add the StatefulSet of the core nodes."""
-        volume = {
-            "access_modes": ["ReadWriteOnce"],
-            "storage_class_name": self.storage_class,
-            "resources": {"requests": {"storage": f"{volume_gib}Gi"}},
-        }
-        retention = {"when_deleted": "Retain" if self._protect else "Delete", "when_scaled": "Retain"}
-        return self._add(
+    def _add_core_nodes(self, template: Mapping[str, Any], volume_gib: int) -> StatefulSet:
+        """Add the core nodes. Protection blocks deleting one, and changing the ports of a running cluster."""
+        cluster = self.cluster
+        core_nodes = StatefulSet(
+            self,
             "Resource",
-            "stateful_set_v1",
-            STATEFUL_SET,
-            spec={
-                "service_name": HEADLESS_SERVICE,
-                "replicas": str(self.cluster.core_nodes),
-                # No pod is ready without a quorum, so all must start together. Updates still roll one at a time.
-                "pod_management_policy": "Parallel",
-                "update_strategy": {"type": "RollingUpdate", "rolling_update": {"partition": 0}},
-                "selector": {"match_labels": node_labels(self.cluster.name, "core")},
-                "template": template,
-                "volume_claim_template": [{"metadata": {"name": "data"}, "spec": volume}],
-                "persistent_volume_claim_retention_policy": retention,
-            },
-            # The claim template is immutable, so a change would replace all core nodes at once.
-            lifecycle={"ignore_changes": ["spec[0].volume_claim_template", *FOREIGN_ANNOTATIONS]},
-            timeouts=dict.fromkeys(("create", "update"), f"{self.cluster.core_nodes * ROLLOUT_MINUTES}m"),
-            depends_on=dependencies,
+            cluster=cluster,
+            metadata=self.metadata,
+            template=template,
+            storage_class=self.storage_class,
+            volume_gib=volume_gib,
+            retain_volumes=self._protect,
+            depends_on=[
+                traffic.allow_internal_traffic(self._add, cluster),
+                *traffic.add_services(self._add, cluster),
+                *self._secrets.dependencies,
+            ],
         )
+        ports = cluster.ports
+        pods = core_pod_names(cluster.core_nodes)
+        staying = cluster.staying_nodes
+        parts = [*pods[:staying], f"ports {ports.application}, {ports.management}, {ports.cluster}"]
+        add_protection(core_nodes, protect=self._protect, parts=parts, released_parts=pods[staying:])
+        self._add_disruption_budget("core", "aether-pdb", "1")
+        return core_nodes
 
-    def _add_rollout_gate(self) -> list[DataResource]:
-        """Keep an update from restarting a core node while another is down, and return what fails if it is paused."""
+    def _guard_updates(
+        self, core_nodes: StatefulSet, namespace: str, *, rollout_gate: bool
+    ) -> list[DataResource]:
+        """Add the rollout gate, and return what fails if an update is unfinished."""
         if self.cluster.release.fresh_ids:  # every update restarts the whole cluster
             return []
-        gate = RolloutGate(
-            self,
-            "rollout-gate",
-            stateful_set=self.stateful_set,
-            pods=self._pod_names,
-            namespace=self._namespace_name,
-        )
-        self._at_synthesis(gate.record_template)
-        return [gate.result]
+        core_nodes.record_revision()  # also without a gate, so that switching it restarts nothing
+        if not rollout_gate:
+            return []
+        size = self.cluster.core_nodes
+        return [
+            RolloutGate(self, "rollout-gate", stateful_set=core_nodes, size=size, namespace=namespace).result
+        ]
 
     def _warn_of_service(self, port: Port, cidrs: Sequence[str]) -> None:
         if port == "application":
@@ -697,82 +488,11 @@ class AetherWorkload(ClusterConstruct):
             guard_restarts(self, self.cluster)
         super()._finish(*parts, network=network)
 
-    def _protect_core_nodes(self) -> None:
-        """Block deleting a core node, and changing the ports of a running cluster."""
-        ports = self.cluster.ports
-        pods = self._pod_names
-        staying = self.cluster.staying_nodes
-        parts = [*pods[:staying], f"ports {ports.application}, {ports.management}, {ports.cluster}"]
-        add_protection(self.stateful_set, protect=self._protect, parts=parts, released_parts=pods[staying:])
-        self._after_core_nodes = [self.stateful_set, *self._add_rollout_gate()]
-
-    def _add_workers(self, template: Mapping[str, Any], *, autoscaler: bool) -> KubernetesResource:
-        """Add the workers' Deployment. The runtime manager, if enabled, uses it only as a pod template."""
-        # Enabling the manager makes it adopt the running pods. Disabling it replaces the Deployment.
-        scaling = DataResource(
-            self, "worker-scaling", input={"by": "autoscaler" if autoscaler else "manager"}
-        )
-        # Without workers, nothing else would scale the Deployment to zero.
-        scaled = ["spec[0].replicas"] if self.cluster.max_workers else []
-        lifecycle: dict[str, Any] = {"ignore_changes": [*scaled, *FOREIGN_ANNOTATIONS]}
-        if autoscaler:
-            lifecycle["replace_triggered_by"] = [resource_address(scaling)]
-        return self._add(
-            "workers",
-            "deployment_v1",
-            WORKER_DEPLOYMENT,
-            spec={
-                "replicas": str(self._min_workers if autoscaler else 0),
-                "selector": {"match_labels": node_labels(self.cluster.name, "worker")},
-                # There may be no capacity for a new pod until an old one has stopped.
-                "strategy": {
-                    "type": "RollingUpdate",
-                    "rolling_update": {"max_surge": "0", "max_unavailable": "1"},
-                },
-                "template": template,
-            },
-            lifecycle=lifecycle,
-            wait_for_rollout=False,  # The core nodes serve while workers wait for capacity.
-            depends_on=self._after_core_nodes,
-        )
-
-    @property
-    def _min_workers(self) -> int:
-        return max(self.cluster.min_workers, 1)  # The autoscaler needs one pod to measure.
-
     def _add_disruption_budget(self, role: Role, name: str, max_unavailable: str) -> None:
         """Limit how many pods Kubernetes may evict at once, for example during a node pool upgrade."""
         selector = {"match_labels": node_labels(self.cluster.name, role)}
         spec = {"max_unavailable": max_unavailable, "selector": selector}
         self._add(f"{role}-disruption-budget", "pod_disruption_budget_v1", name, spec=spec)
-
-    def _add_autoscaler(
-        self, cpu_target_millicores: int, scale_out_seconds: int, scale_in_seconds: int
-    ) -> None:
-        """Double the workers while CPU usage is high, and remove one per minute once it is low."""
-        target = {"type": "AverageValue", "average_value": f"{cpu_target_millicores}m"}
-        period = min(max(scale_out_seconds, 1), 1800)  # the range that Kubernetes accepts
-        scale_up = {
-            "stabilization_window_seconds": 0,
-            "select_policy": "Max",
-            "policy": [
-                {"type": "Percent", "value": 100, "period_seconds": period},
-                {"type": "Pods", "value": 2, "period_seconds": period},
-            ],
-        }
-        scale_down = {
-            "stabilization_window_seconds": scale_in_seconds,
-            "select_policy": "Max",
-            "policy": [{"type": "Pods", "value": 1, "period_seconds": 60}],
-        }
-        spec = {
-            "min_replicas": self._min_workers,
-            "max_replicas": self.cluster.max_workers,
-            "scale_target_ref": {"api_version": "apps/v1", "kind": "Deployment", "name": WORKER_DEPLOYMENT},
-            "metric": [{"type": "Resource", "resource": {"name": "cpu", "target": target}}],
-            "behavior": {"scale_up": scale_up, "scale_down": scale_down},
-        }
-        self._add("autoscaler", "horizontal_pod_autoscaler_v2", WORKER_DEPLOYMENT, spec=spec)
 
 
 def _find_problems(run_as_user: int | None, **maps: object) -> Iterator[str]:

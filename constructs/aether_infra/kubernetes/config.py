@@ -121,6 +121,9 @@ class KubernetesConfig(CloudSection):
     """User and group ID of the containers. `"auto"` lets the platform assign them, as OpenShift does."""
     namespace_only: bool = key(default=False)
     """Whether to deploy with permissions for only one existing namespace. The pods then have no priority class."""
+    rollout_gate: bool = key(default=True)
+    """Whether Terraform pauses an update while a core node is down, and fails one that is unfinished. Disable it only
+    if the deploying principal may not get pods and endpoints."""
 
     @property
     def follows_environment(self) -> bool:

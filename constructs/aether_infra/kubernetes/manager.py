@@ -13,6 +13,7 @@ from aether_infra.cluster.cluster import DATA_PATH, AetherCluster
 from aether_infra.cluster.machine import manager_environment
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
 from aether_infra.kubernetes.aether_workload import FOREIGN_ACCOUNT_SECRETS, AetherWorkload
+from aether_infra.kubernetes.blocks import merge_blocks
 from aether_infra.kubernetes.names import (
     CLIENT_LABEL,
     MANAGER,
@@ -94,7 +95,7 @@ class Manager(ManagerConstruct):
                 "labels": labels | {CLIENT_LABEL: "true"},
                 "annotations": {SETTINGS_ANNOTATION: config_map.digest()},
             },
-            "spec": {**_pod_spec(workload, container, service_account, journal), **(pod or {})},
+            "spec": merge_blocks(_pod_spec(workload, container, service_account, journal), pod),
         }
         self.deployment = self._add_deployment(selector, template, after=[binding, network_policy])
         workload.restart_on_new_keys(self.deployment)
@@ -132,6 +133,7 @@ class Manager(ManagerConstruct):
             "liveness_probe": {**live, "period_seconds": 10, "timeout_seconds": 5},
             "readiness_probe": {**ready, "period_seconds": 10, "timeout_seconds": 5},
             "resources": {"requests": size, "limits": size},
+            "termination_message_policy": "FallbackToLogsOnError",
             "security_context": CONTAINER_SECURITY,
             "volume_mount": [
                 {"name": "journal", "mount_path": DATA_PATH},

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from constructs import Construct
 
+from aether_infra.kubernetes.blocks import merge_blocks
 from aether_infra.kubernetes.pod import CONTAINER_SECURITY, FOREIGN_ANNOTATIONS, pod_security
 from aether_infra.kubernetes.resource import KubernetesResource, role_binding
 
@@ -67,9 +68,8 @@ class MetricsServer(Construct):
             "security_context": pod_security(),
             "container": [_container()],
             "volume": [{"name": "tmp", "empty_dir": {}}],
-            **pod,
         }
-        template = {"metadata": {"labels": LABELS}, "spec": spec}
+        template = {"metadata": {"labels": LABELS}, "spec": merge_blocks(spec, pod)}
         self._add(
             "Resource",
             "deployment_v1",

@@ -6,7 +6,7 @@ make synthesis about 50% slower. One stack can use both that package and this mo
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from cdktf import (
@@ -50,11 +50,14 @@ class _PlainArguments:
 
     arguments: dict[str, Any]
 
+    def _complete_arguments(self) -> dict[str, Any]:
+        return self.arguments
+
     def _synthesize_attributes(self) -> dict[str, Any]:
-        return {name: merge_unknown_maps(value) for name, value in self.arguments.items()}
+        return {name: merge_unknown_maps(value) for name, value in self._complete_arguments().items()}
 
     def _synthesize_hcl_attributes(self) -> dict[str, Any]:
-        return _hcl_arguments(self.arguments)
+        return _hcl_arguments(self._complete_arguments())
 
 
 class KubernetesProvider(_PlainArguments, TerraformProvider):
@@ -152,14 +155,29 @@ class KubernetesResource(_PlainArguments, TerraformResource):
         return digest
 
 
+AddObject = Callable[..., KubernetesResource]
+"""Adds an object to a cluster's namespace, given its id, type, name and further arguments."""
+
+
 class KubernetesDataSource(_PlainArguments, TerraformDataSource):
     """A Kubernetes object that Terraform only reads."""
 
     def __init__(
-        self, scope: Construct, id_: str, type_: str, *, name: str, namespace: str | None = None
+        self,
+        scope: Construct,
+        id_: str,
+        type_: str,
+        *,
+        name: str,
+        namespace: str | None = None,
+        count: int | None = None,
     ) -> None:
         super().__init__(
-            scope, id_, terraform_resource_type=f"kubernetes_{type_}", terraform_generator_metadata=METADATA
+            scope,
+            id_,
+            terraform_resource_type=f"kubernetes_{type_}",
+            terraform_generator_metadata=METADATA,
+            count=count,
         )
         self.arguments = {"metadata": _without_none({"name": name, "namespace": namespace})}
 

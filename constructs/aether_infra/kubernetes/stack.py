@@ -11,9 +11,10 @@ from constructs import Construct
 from aether_infra.cluster.api_keys import MANAGER_KEYS
 from aether_infra.cluster.names import resource_name
 from aether_infra.config.aether_config import AetherConfig
-from aether_infra.kubernetes.aether_workload import AetherWorkload, StoredSecrets
+from aether_infra.kubernetes.aether_workload import AetherWorkload
 from aether_infra.kubernetes.manager import Manager
 from aether_infra.kubernetes.names import object_labels
+from aether_infra.kubernetes.node_secrets import StoredSecrets
 from aether_infra.kubernetes.resource import KubernetesProvider, KubernetesResource
 from aether_infra.terraform.stack import ClusterStack, Section
 
@@ -33,6 +34,7 @@ class WorkloadArguments(TypedDict, total=False):
     run_as_user: int | None
     namespace_only: bool
     single_host: bool
+    rollout_gate: bool
 
 
 class WorkloadStack(ClusterStack[Section]):

@@ -38,6 +38,7 @@ class KubernetesWorkload(WorkloadStack[KubernetesConfig]):
             pod_annotations=_escape(section.pod_annotations),
             run_as_user=None if section.run_as_user == "auto" else section.run_as_user,
             namespace_only=section.namespace_only,
+            rollout_gate=section.rollout_gate,
             single_host=section.single_host,
             service_account_annotations=_escape(section.service_account_annotations),
         )

@@ -241,6 +241,10 @@ def test_the_manager_takes_over_the_workers(cluster: Cluster, core: client.CoreV
     assert workers() == old
     cluster.apply(config("managed", kubernetes=scaling))
     wait_until(lambda: len(workers() - old) == 2)
+    cluster.apply(config("managed"))  # no worker settings
+    wait_until(lambda: not workers())
+    cluster.apply(config("managed", kubernetes=scaling))
+    wait_until(lambda: len(workers()) == 2)
 
 
 def test_an_upgrade_from_version_0_1_0_loses_nothing(cluster: Cluster, core: client.CoreV1Api) -> None:

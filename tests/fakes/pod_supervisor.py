@@ -1,0 +1,64 @@
+"""Runs functions of the real supervisor in a core node's pod. Only the responses of its peers are fake."""
+
+from __future__ import annotations
+
+import subprocess
+from functools import cache
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from aether_infra.cluster.scripts import read_script
+
+SCRIPTS = ("query-nodes.sh", "gate-rollout.sh", "repair-node.sh", "watch-node.sh")
+REVISION = "own-revision"
+SILENT = "silent"
+REQUEST = """
+request() {
+    url=${2#http://}
+    eval "paths=\\$${url%%:*}"
+    case " $paths " in
+    *" silent "*) return 124 ;;
+    *" ${url##*/} "*) return 0 ;;
+    "  ") return 4 ;;
+    *) return 8 ;;
+    esac
+}
+"""
+"""The exit codes are those of `timeout`, and of GNU wget for a network failure and for an error response."""
+
+
+@cache
+def run_supervisor(command: str, ordinal: int, peers: tuple[str, ...], files: str = "") -> str | None:
+    """Return the output of a command, or None if it fails.
+
+    Args:
+        command: shell code. The pod's `/tmp` and `/data` are the working directory.
+        ordinal: which pod runs it. The hosts are `pod0`, `pod1` and so on.
+        peers: for each pod, the paths that it serves, such as `live member`, or `SILENT` if requests time out.
+        files: the files that exist, such as `joined health/ready`.
+    """
+    source = "".join(read_script(f"supervisor/{name}") for name in SCRIPTS)
+    source = source.replace("/tmp/", "./").replace("/data/", "./")  # noqa: S108 - in the container
+    hosts = {f"pod{number}": paths for number, paths in enumerate(peers)}
+    environment = {
+        "CLUSTER_PEERS": ",".join(f"{host}:{host}:1" for host in hosts),
+        "CORE_MAX": str(len(peers)),
+        "LIVENESS_PATH": "/live",
+        "NODE_ID": f"pod{ordinal}",
+        "SLOT_REVISION": REVISION,
+    }
+    with TemporaryDirectory() as directory:
+        Path(directory, "health").mkdir()
+        for name in files.split():
+            Path(directory, name).touch()
+        done = subprocess.run(
+            ["sh", "-c", source + REQUEST + command],
+            cwd=directory,
+            env=environment | hosts,
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=120,
+        )
+    assert all(line.startswith("aether-infra: ") for line in done.stderr.splitlines()), done.stderr
+    return None if done.returncode else done.stdout

@@ -1,0 +1,132 @@
+"""What a team adds to the Kubernetes constructs keeps our defaults, and we keep theirs."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from typing import Any
+
+import jsii
+import pytest
+from cdktf import App, Aspects, IAspect, TerraformStack, Testing
+
+from aether_infra.kubernetes import AetherWorkload, KubernetesResource
+from aether_infra.kubernetes.blocks import merge_blocks
+from aether_infra.kubernetes.manager import Manager
+
+PREFERRED = "preferred_during_scheduling_ignored_during_execution"
+REQUIRED = "required_during_scheduling_ignored_during_execution"
+
+
+def create(**arguments: Any) -> AetherWorkload:
+    return AetherWorkload(TerraformStack(App(), "team"), "orders", image="node:1.0.0-alpha", **arguments)
+
+
+def synthesize(workload: AetherWorkload) -> Any:
+    return json.loads(Testing.synth(TerraformStack.of(workload)))
+
+
+def find_block(document: Any, resource: KubernetesResource) -> Any:
+    return document["resource"][resource.terraform_resource_type][resource.friendly_unique_id]
+
+
+@pytest.mark.parametrize(
+    ("name", "default", "given", "merged"),
+    [
+        ("block", {"a": 1, "b": 1}, {"b": 2, "c": 2}, {"a": 1, "b": 2, "c": 2}),
+        ("block", {"a": 1}, [{"b": 2}], {"a": 1, "b": 2}),
+        ("block", {"a": 1}, None, None),
+        ("blocks", [{"a": 1}], ({"a": 1}, {"a": 2}), [{"a": 1}, {"a": 2}]),
+        ("blocks", [{"a": 1}], [], [{"a": 1}]),
+        ("args", ["a"], ["b"], ["b"]),
+        (
+            "env",
+            [{"name": "A", "value_from": {}}],
+            {"name": "A", "value": "1"},
+            [{"name": "A", "value": "1"}],
+        ),
+        ("container", [{"name": "a", "b": 1}], [{"name": "a", "c": 2}], [{"name": "a", "b": 1, "c": 2}]),
+        ("dynamic", {"env": 1}, {"env": 2}, [{"env": 1}, {"env": 2}]),
+    ],
+)
+def test_how_blocks_are_merged(name: str, default: Any, given: Any, merged: Any) -> None:
+    before = repr(default)
+    assert merge_blocks({name: default}, {name: given}) == {name: merged}
+    assert repr(default) == before
+
+
+def test_pod_arguments_keep_the_placement_and_the_security_of_every_pod() -> None:
+    term = {"match_expressions": [{"key": "pool", "operator": "Exists"}]}
+    pod = {
+        "affinity": {"node_affinity": {REQUIRED: {"node_selector_term": [term]}}},
+        "security_context": {"fs_group": "2000"},
+        "volume": [{"name": "cache", "empty_dir": {}}],
+    }
+    workload = create(pod=pod, max_nodes=5, autoscaler=False)
+    manager = Manager(TerraformStack.of(workload), "manager", workload=workload, image="manager:1", pod=pod)
+    document = synthesize(workload)
+    owners = (workload.stateful_set, workload.deployment, manager.deployment)
+    core, _, managing = pods = [find_block(document, each)["spec"]["template"]["spec"] for each in owners]
+    for each in pods:
+        assert REQUIRED in each["affinity"]["node_affinity"]
+        assert each["security_context"].items() >= {"fs_group": "2000", "run_as_non_root": True}.items()
+        assert {"cache", "tmp"} < {volume["name"] for volume in each["volume"]}
+    assert REQUIRED in core["affinity"]["pod_anti_affinity"]
+    assert PREFERRED in managing["affinity"]["node_affinity"]
+
+
+def test_container_arguments_keep_the_memory_and_the_secrets_of_a_sidecar() -> None:
+    workload = create()
+    more = {"env": [{"name": "A", "value": "1"}], "resources": {"limits": {"cpu": "1"}}}
+    workload.add_sidecar("otel", image="otel:1", memory_mib=64, secrets={"KEY": "otel/key"}, **more)
+    _, sidecar = find_block(synthesize(workload), workload.stateful_set)["spec"]["template"]["spec"][
+        "container"
+    ]
+    assert sidecar["resources"]["limits"] == {"cpu": "1", "memory": "64Mi"}
+    assert [each["name"] for each in sidecar["env"]] == ["KEY", "A"]
+
+
+def test_a_deployment_that_restarts_on_new_keys_keeps_its_lifecycle() -> None:
+    workload = create()
+    lifecycle = {"prevent_destroy": True, "ignore_changes": ["spec[0].replicas"]}
+    own = KubernetesResource(
+        TerraformStack.of(workload), "own", "deployment_v1", name="own", lifecycle=lifecycle
+    )
+    workload.restart_on_new_keys(own)
+    merged = find_block(synthesize(workload), own)["lifecycle"]
+    assert (merged["prevent_destroy"], merged["ignore_changes"][0]) == (True, "spec[0].replicas")
+    assert len(merged["replace_triggered_by"]) == 1
+
+
+@jsii.implements(IAspect)
+class Edit:
+    def __init__(self, function: Callable[[KubernetesResource], object]) -> None:
+        self._function = function
+
+    def visit(self, node: object) -> None:
+        if isinstance(node, AetherWorkload):
+            self._function(node.stateful_set)
+
+
+@pytest.mark.parametrize(
+    "edit",
+    [
+        lambda each: each.add_override("spec.update_strategy.rolling_update.partition", 2),
+        lambda each: each.add_override("spec", {"update_strategy": {"rolling_update": {"partition": 2}}}),
+        lambda each: each.arguments["spec"]["update_strategy"]["rolling_update"].update(partition=2),
+    ],
+)
+def test_an_own_update_strategy_wins_with_a_warning(edit: Callable[[KubernetesResource], object]) -> None:
+    workload = create()
+    Aspects.of(workload).add(Edit(edit))
+    strategy = find_block(synthesize(workload), workload.stateful_set)["spec"]["update_strategy"]
+    assert strategy == {"type": "RollingUpdate", "rolling_update": {"partition": 2}}
+    [warning] = (each.data for each in workload.stateful_set.node.metadata if "warn" in each.type)
+    assert "does not pause an update" in warning
+
+
+def test_the_revision_includes_what_an_aspect_changes() -> None:
+    workload = create()
+    Aspects.of(workload).add(Edit(lambda each: each.add_override("spec.template.spec.host_pid", value=False)))
+    [final] = (each for name, each in synthesize(workload)["locals"].items() if "_final_" in name)
+    assert final["template"]["spec"]["host_pid"] is False

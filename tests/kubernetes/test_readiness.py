@@ -1,0 +1,41 @@
+"""When the supervisor reports a core node's pod as ready, which decides what Kubernetes stops."""
+
+from __future__ import annotations
+
+import pytest
+from pod_supervisor import REVISION, SILENT, run_supervisor
+from quorum_cases import SIZES, distinct_cases
+
+from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP
+
+MEMBER = "live member serving"
+UPDATED = f"{MEMBER} {REVISION}"
+SERVING = "joined health/member health/serving"
+
+
+@pytest.mark.parametrize("unknown", [SILENT, "live"], ids=["timeout", "no member"])
+@pytest.mark.parametrize("size", SIZES)
+def test_the_shell_passes_the_table_of_cases(size: int, unknown: str) -> None:
+    """The pod that asks is none of the table's nodes, so that each of those can have any state."""
+    for case in distinct_cases(size):
+        peers = tuple({UP: MEMBER, DOWN: "", UNKNOWN: unknown}[each] for each in case.states.values())
+        assert (run_supervisor(f"may_stop pod{size - 1}", size, peers) is not None) == case.may_stop, case
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "files", "is_ready"),
+    [
+        pytest.param(MEMBER, MEMBER, SERVING, True, id="all are up"),
+        pytest.param("", MEMBER, SERVING, False, id="the quorum needs the next pod"),
+        pytest.param(MEMBER, "", SERVING, True, id="the next pod is down"),
+        pytest.param("", UPDATED, SERVING, True, id="no working pod is outdated"),
+        pytest.param("", MEMBER, f"{SERVING} health/ready", True, id="it was ready before"),
+        pytest.param("", "", "joined", True, id="a cluster starts"),
+        pytest.param(SILENT, SILENT, "joined", False, id="it starts while it is cut off"),
+        pytest.param(MEMBER, MEMBER, "health/member health/ready", False, id="it lacks an application"),
+        pytest.param("", MEMBER, "health/member health/ready", True, id="the same, but it is needed"),
+    ],
+)
+def test_the_readiness_of_the_last_pod(first: str, second: str, files: str, *, is_ready: bool) -> None:
+    command = f"has_joined={'yes' if 'member' in files else 'no'}; should_be_ready"
+    assert (run_supervisor(command, 2, (first, second, "live"), files) is not None) == is_ready
