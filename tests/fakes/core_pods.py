@@ -1,80 +1,136 @@
-"""A fake kubelet for core nodes that can fail. The supervisor's real `gate-rollout.sh` decides their readiness."""
+"""Fake kubelets and core nodes that can fail. The real supervisor decides whether a pod is ready."""
 
 from __future__ import annotations
 
-import subprocess
-import time
-from pathlib import Path
-from typing import Any
-
-from attrs import define, field
-from core_faults import CoreFaults
-from kubernetes_nodes import start_pod
-
-from aether_infra.cluster.scripts import read_script
-from kubernetes import client
+from attrs import define, field, frozen
+from pod_supervisor import REVISION, SILENT, run_supervisor
 
 MISSING = "missing"
 """An image whose name contains this word does not exist."""
-START_SECONDS = 0.5
-SUPERVISOR = """
-is_live() { case " $UP " in *" $1 "*) ;; *) return 1 ;; esac; }
-count() { echo "$LIVE_PEERS"; }
-log_once() { :; }
-is_core=yes size=3
-"""
-"""What `gate-rollout.sh` needs from the rest of the supervisor."""
+BAD_OPTION = "-XX:Unknown"
+
+
+@frozen
+class Template:
+    """What matters of a pod template."""
+
+    hash: str
+    """The controller's hash."""
+    revision: str
+    """Our own hash, which does not see drift."""
+    image: str
+    options: str | None
+    """The JVM options; None if a container reads them from the ConfigMap when it starts."""
+    has_override: bool
+
+
+@define(eq=False)
+class Pod:
+    """A core node's pod. Its node is live for one round before it can vote."""
+
+    ordinal: int
+    template: Template
+    uid: str = ""
+    is_pending: bool = True
+    is_live: bool = False
+    has_run: bool = False
+    has_joined: bool = False
+    votes: bool = False
+    is_ready: bool = False
+    faults: set[str] = field(factory=set)
+    """Those that end with the pod: `crash`, `lags` (it lacks an application) and `check-fails`."""
+
+    @property
+    def name(self) -> str:
+        return f"aether-node-{self.ordinal}"
+
+    @property
+    def flags(self) -> list[str]:
+        if not self.votes:
+            return []
+        return ["member"] if "lags" in self.faults else ["member", "serving"]
 
 
 @define
 class CorePods:
-    """Runs the pods of the StatefulSets in a Kubernetes cluster. `volumes` holds their data."""
+    """The pods of the StatefulSet, in the order of their ordinals."""
 
-    volumes: Path
-    faults: CoreFaults = field(factory=CoreFaults)
-    up: list[str] = field(factory=list)
-    """The nodes that vote, whether or not their pods are ready."""
-    _seen_at: dict[str, float] = field(factory=dict)
-    _is_ready: dict[str, bool] = field(factory=dict)
+    pods: list[Pod] = field(factory=list)
+    options: str = ""
+    """The JVM options in the ConfigMap."""
+    cut_off: set[str] = field(factory=set)
+    crash_loops: set[tuple[str, str]] = field(factory=set)
+    """Nodes, each with an image that does not run there."""
+    slow: str = ""
+    """A node whose next pod stays pending."""
+    losses: list[str] = field(factory=list)
+    _records: dict[int, str] = field(factory=dict)
+    """The file `rollout` on each volume."""
 
-    def run(self, core: client.CoreV1Api) -> None:
-        """Do one round of the kubelets."""
-        pods = [pod for pod in core.list_pod_for_all_namespaces().items if pod.spec.node_name]
-        for pod in pods:
-            if pod.metadata.deletion_timestamp:
-                self._stop(core, pod)
-        pods = [pod for pod in pods if not pod.metadata.deletion_timestamp and self._has_started(pod)]
-        self.up = [pod.metadata.name for pod in pods if pod.metadata.name not in self.faults.failed]
-        for pod in pods:
-            was_ready = self._is_ready.get(pod.metadata.uid)
-            is_ready = pod.metadata.name in self.up and (was_ready or self._call("may_become_ready", pod))
-            if is_ready != was_ready:
-                start_pod(core, pod, is_ready=is_ready)
-                self._is_ready[pod.metadata.uid] = is_ready
+    def run_round(self) -> bool:
+        """Start containers, hold an election and probe the pods. Returns whether anything has changed."""
+        before = self.summarize()
+        were_live = [pod for pod in self.pods if pod.is_live]
+        for pod in self.pods:
+            self._run_container(pod)
+        connected = [pod for pod in were_live if pod.is_live and pod.name not in self.cut_off]
+        for pod in self.pods:
+            pod.votes = pod in connected and 2 * len(connected) > len(self.pods)
+            pod.has_joined = pod.is_live and (pod.has_joined or pod.votes)
+        for pod in self.pods:
+            pod.is_ready = pod.is_live and self._should_be_ready(pod)
+            if pod.is_ready:
+                self._records.pop(pod.ordinal, None)
+        return before != self.summarize()
 
-    def _has_started(self, pod: Any) -> bool:
-        seen_at = self._seen_at.setdefault(pod.metadata.uid, time.monotonic())
-        return MISSING not in pod.spec.containers[0].image and time.monotonic() > seen_at + START_SECONDS
+    def replace(self, old: Pod, new: Pod, *, is_accident: bool = False) -> None:
+        """Stop a pod. It is a loss if its node votes while another does not, even if a quorum remains."""
+        if old.votes and not all(pod.votes for pod in self.pods) and not is_accident:
+            self.losses.append(old.name)
+        if record := self._call(old, "record_rollout; [ -e rollout ] && cat rollout"):
+            self._records[old.ordinal] = record.replace(REVISION, old.template.hash)
+        self.pods[old.ordinal] = new
 
-    def _stop(self, core: client.CoreV1Api, pod: Any) -> None:
-        name = pod.metadata.name
-        if name in self.up:
-            self._call("record_rollout", pod)
-        self.faults.stop(name, self.up)
-        self.up = [each for each in self.up if each != name]
-        core.delete_namespaced_pod(name, pod.metadata.namespace, grace_period_seconds=0)
+    def summarize(self) -> list[tuple[bool, ...]]:
+        return [(pod.is_pending, pod.is_live, pod.votes, pod.is_ready) for pod in self.pods]
 
-    def _call(self, function: str, pod: Any) -> bool:
-        """Call a function of the supervisor in a pod, and return whether it succeeds."""
-        name = pod.metadata.name
-        prefix, _, ordinal = name.rpartition("-")
-        environment = {
-            "UP": " ".join(self.up),
-            "LIVE_PEERS": str(len(set(self.up) - {name})),
-            "earlier": "".join(f" {prefix}-{each}" for each in range(int(ordinal))),
-        }
-        if any(each.name == "SLOT_REVISION" for each in pod.spec.containers[0].env):
-            environment["SLOT_REVISION"] = pod.metadata.labels["controller-revision-hash"]
-        gate = read_script("supervisor/gate-rollout.sh").replace("/data/", f"{self.volumes}/{name}-")
-        script = f'{SUPERVISOR}{gate}{function} "$LIVE_PEERS"'
-        return subprocess.run(["sh", "-c", script], env=environment, check=False, timeout=60).returncode == 0
+    def _run_container(self, pod: Pod) -> None:
+        template = pod.template
+        pod.is_pending &= MISSING in template.image or pod.name == self.slow
+        if pod.is_pending or "crash" in pod.faults or (pod.name, template.image) in self.crash_loops:
+            pod.is_live = False
+        elif not pod.is_live:
+            pod.is_live = (self.options if template.options is None else template.options) != BAD_OPTION
+            assert pod.is_live or not pod.has_run, "a bad setting has reached a pod that was not updated"
+            pod.has_run = pod.is_live
+
+    def _should_be_ready(self, pod: Pod) -> bool:
+        command = f"has_joined={'yes' if pod.has_joined else 'no'}; should_be_ready"
+        if record := self._records.get(pod.ordinal):
+            revision, peers = record.split()
+            command = (
+                f"echo {REVISION if revision == pod.template.hash else 'other'} {peers} >rollout; {command}"
+            )
+        return self._call(pod, command) is not None
+
+    def _call(self, pod: Pod, command: str) -> str | None:
+        peers = tuple(self._respond(each, pod) for each in self.pods)
+        files = [f"health/{name}" for name in pod.flags]
+        if pod.is_ready:
+            files.append("health/ready")
+        is_alone = not any("member" in each for each in peers) and not all("live" in each for each in peers)
+        if pod.has_joined or is_alone:
+            files.append("joined")
+        return run_supervisor(command, pod.ordinal, peers, " ".join(files))
+
+    def _respond(self, pod: Pod, caller: Pod) -> str:
+        if pod is caller:
+            return "live"
+        if pod.name in self.cut_off or caller.name in self.cut_off:
+            return SILENT
+        if not pod.is_live:
+            return ""
+        paths = ["live", *pod.flags]
+        if pod.template.hash == caller.template.hash and (pod.has_joined or pod.is_ready):
+            paths.append(REVISION)
+        return " ".join(paths)

@@ -10,7 +10,7 @@ import os
 import shutil
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
@@ -63,8 +63,11 @@ def write_credentials(directory: Path) -> None:
 
 
 @contextmanager
-def control_plane(directory: Path) -> Iterator[Path]:
-    """Run a control plane without nodes, and yield its kubeconfig file, which has the context `production`."""
+def control_plane(directory: Path, controllers: Sequence[str] = ()) -> Iterator[Path]:
+    """Run a control plane without nodes, and yield its kubeconfig file, which has the context `production`.
+
+    If `controllers` names any, only those run, and no scheduler.
+    """
     executables = check_executables()
     etcd, peer, api = (reserve_port() for _ in range(3))
     url = f"https://127.0.0.1:{api}"
@@ -137,16 +140,18 @@ def control_plane(directory: Path) -> Iterator[Path]:
             service_account_key_file="server.key",
             service_account_signing_key_file="server.key",
         )
-        controllers = {"kubeconfig": str(kubeconfig), "leader_elect": "false", "secure_port": 0}
+        options = {"kubeconfig": str(kubeconfig), "leader_elect": "false", "secure_port": 0}
         start(
             "kube-controller-manager",
             lambda: core.read_namespaced_service_account("default", "default"),
-            **controllers,
+            **options,
+            controllers=",".join(controllers) or "*",
             node_monitor_grace_period="1h",  # Late heartbeats of fake nodes must not make their pods unready.
             use_service_account_credentials="true",
             service_account_private_key_file="server.key",
         )
-        start("kube-scheduler", lambda: True, **controllers)
+        if not controllers:
+            start("kube-scheduler", lambda: True, **options)
         yield kubeconfig
 
 
