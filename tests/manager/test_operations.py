@@ -135,7 +135,7 @@ def test_core_node_drains_although_every_other_one_runs_the_application(kind: st
 def test_a_healthy_core_node_stops_only_after_the_dead_one_is_replaced() -> None:
     async def scenario() -> None:
         demo = create_demo_cluster(core_nodes=5, min_nodes=5)
-        async with demo.manager as manager:
+        async with demo.manager as manager, asyncio.timeout(1200):
             demo.kill("node-2")
             await asyncio.sleep(60)
             with pytest.raises(RejectedError, match="first repair or terminate node-2"):

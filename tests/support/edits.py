@@ -126,6 +126,7 @@ CONTEXTS: Mapping[str, Values] = {
     "cluster.version": {"cloud.image": ABSENT, "min_nodes": ABSENT, "max_nodes": ABSENT, "spot": ABSENT},
     "cloud.retiring_nodes": {"cluster.nodes": 5, "min_nodes": 6, "max_nodes": 12},
     "cloud.manager": MANAGER | {"max_nodes": 12},
+    "cloud.workers_run_slices": {"max_nodes": ABSENT},
     "manage_dns": {"cloud.domain": "shop.example.com"},
     "min_nodes": {"cluster.nodes": 3, "max_nodes": 12},
     "load_balancer_ip": {"allowed_cidrs": ["10.0.0.0/8"]},

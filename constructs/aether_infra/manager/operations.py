@@ -524,11 +524,14 @@ class Operations:
     async def _drain(self, node: Node, observation: Observation) -> bool:
         """Take the next step toward taking a node out of service."""
         health = observation.health
-        if _can_drain(node, observation) and node.node_id not in health.drained:
+        # Aether cannot drain a node that has left the cluster.
+        has_left = health.is_conclusive(self._cluster.quorum) and node.node_id not in health.listed
+        needs_drain = _can_drain(node, observation) and not has_left
+        if needs_drain and node.node_id not in health.drained:
             await self._check_quorum(node)
             await self._aether.change("drain", node, observation.ready_nodes)
             return False
-        if _can_drain(node, observation) and node.node_id not in health.idle:
+        if needs_drain and node.node_id not in health.idle:
             return False
         await self._register(node, serves=False)
         now = asyncio.get_running_loop().time()
