@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -18,52 +17,84 @@ OVERRIDE = ["crash node-3", "override"]
 DRIFT = ["drift node-1", "stop node-3", "again"]
 
 
-@pytest.fixture(params=RETRY)
-def operator(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Operator]:
-    with run_platform(request.param, tmp_path) as platform:
+@pytest.fixture(scope="module", params=RETRY)
+def deployed(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
+    with run_platform(request.param, tmp_path_factory.mktemp(request.param)) as platform:
         yield Operator(platform)
 
 
-def test_a_retry_an_override_and_drift_keep_the_quorum(operator: Operator) -> None:
+@pytest.fixture
+def operator(deployed: Operator) -> Operator:
+    deployed.platform.repair()
+    deployed.platform.request(losses=[])
+    if deployed.config.is_broken:
+        deployed.run(["good"])
+    return deployed
+
+
+def test_a_retry_an_override_and_drift_keep_the_quorum(
+    operator: Operator, monkeypatch: pytest.MonkeyPatch
+) -> None:
     platform = operator.platform
-    platform.tag = "checkout"
-    platform.fail("node-3", "crash-loop")
-    assert platform.apply(operator.config) == "", "a degraded cluster does not block a new tag"
-    assert platform.find_losses() == []
-    platform.repair()
-
-    for steps in (RETRY[platform.compute], OVERRIDE, DRIFT):
-        operator.run(steps)
-
-    platform.arguments = ("-var=aether_allow_destructive=true",)
-    with pytest.raises(AssertionError, match="taken the quorum away"):
-        operator.run(["crash node-3", "good"])
+    operator.run(RETRY[platform.compute])
+    operator.run(OVERRIDE)
+    if platform.compute == "fargate":  # Both compute types share the rest, so EC2 repeats it only weekly.
+        operator.run(DRIFT)
+        check_accepted_outage(operator, monkeypatch)
     assert_unchanged(platform.directory)
 
 
+def check_accepted_outage(operator: Operator, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(operator.platform, "arguments", ("-var=aether_allow_destructive=true",))
+    with pytest.raises(AssertionError, match="taken the quorum away"):
+        operator.run(["crash node-3", "good"])
+
+
 @pytest.mark.weekly
-def test_seeded_sequences_keep_the_quorum(operator: Operator) -> None:
-    operator.run(["cut-off node-2", "good"])
+def test_a_new_tag_restarts_nothing_in_a_degraded_cluster(operator: Operator) -> None:
+    operator.platform.tag = "checkout"
+    operator.platform.fail("node-3", "crash")
+    assert operator.platform.apply(operator.config) == ""
+    assert (operator.platform.find_voters(), operator.platform.find_losses()) == ({"node-1", "node-2"}, [])
+
+
+@pytest.mark.weekly
+@pytest.mark.parametrize(
+    "steps", [DRIFT, ["cut-off node-2", "good"], ["check-fails node-1", "crash node-2", "good"]], ids=str
+)
+def test_the_messages_lead_to_a_healthy_cluster(operator: Operator, steps: list[str]) -> None:
+    operator.run(steps)
+
+
+@pytest.mark.weekly
+def test_a_node_can_fail_during_an_update(operator: Operator) -> None:
     operator.platform.request(fails_next="node-3")
     operator.run(["good"])
-    for seed in range(4):
-        operator.run(generate_steps(operator.platform, seed, 4))
 
 
 @pytest.mark.weekly
-def test_the_sequences_find_a_missing_trigger(operator: Operator) -> None:
-    platform = operator.platform
-    for trigger, steps in (("unfinished", RETRY[platform.compute]), ("arguments", OVERRIDE)):
+@pytest.mark.parametrize("seed", range(4))
+def test_seeded_sequences_keep_the_quorum(operator: Operator, seed: int) -> None:
+    operator.run(generate_steps(operator.platform, seed, 4))
 
-        def remove_trigger(stack: dict[str, Any], trigger: str = trigger) -> None:
-            for invocation in stack["resource"]["aws_lambda_invocation"].values():
-                invocation["triggers"].pop(trigger, None)
-            for tag in stack["resource"]["aws_ec2_tag"].values():
-                del tag["lifecycle"]["postcondition"]
 
-        platform.edit = remove_trigger
-        platform.repair()
-        platform.request(losses=[])
-        operator.run(["good"])
-        with pytest.raises(AssertionError, match="taken the quorum away"):
-            operator.run(steps)
+@pytest.mark.weekly
+def test_the_user_can_accept_an_outage(operator: Operator, monkeypatch: pytest.MonkeyPatch) -> None:
+    check_accepted_outage(operator, monkeypatch)
+
+
+@pytest.mark.weekly
+@pytest.mark.parametrize("trigger", ["arguments", "unfinished"])
+def test_the_sequences_find_a_missing_trigger(
+    operator: Operator, trigger: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def remove_trigger(stack: dict[str, Any]) -> None:
+        for invocation in stack["resource"]["aws_lambda_invocation"].values():
+            invocation["triggers"].pop(trigger, None)
+        for tag in stack["resource"]["aws_ec2_tag"].values():
+            del tag["lifecycle"]["postcondition"]
+
+    monkeypatch.setattr(operator.platform, "edit", remove_trigger)
+    steps = ["again", *OVERRIDE] if trigger == "arguments" else RETRY[operator.platform.compute]
+    with pytest.raises(AssertionError, match="taken the quorum away"):
+        operator.run(steps)
