@@ -12,7 +12,8 @@ from cdktf_cdktf_provider_aws.data_aws_region import DataAwsRegion
 from cdktf_cdktf_provider_aws.iam_role import IamRole
 from cdktf_cdktf_provider_aws.provider import AwsProvider
 from cdktf_cdktf_provider_aws.vpc import Vpc
-from stack_json import resources
+from stack_json import render_app, resources
+from team_stacks import list_blocks
 
 from aether_infra import AetherCluster, aws
 from aether_infra.clouds import load_config_text
@@ -103,6 +104,19 @@ def test_a_lookup_does_not_refer_to_the_teams_resource_directly(stack: Terraform
     assert "aws_vpc.vpc" in json.dumps(direct["data"])
     assert "aws_vpc.vpc" not in json.dumps(indirect["data"])
     assert not review_change({"shop": direct}, {"shop": indirect})["shop"].findings
+
+
+def test_nodes_do_not_depend_on_the_checks_of_another_stack(stack: TerraformStack) -> None:
+    base = TerraformStack(stack.node.root, "base")
+    AwsProvider(base, "aws", region="eu-west-1")
+    aws.FargateCluster(stack, "orders", image=DEFAULT_IMAGE, network=add_network(base), allowed_cidrs=[])
+    blocks = list_blocks(render_app(App.of(stack))["shop"])
+    assert not [
+        each
+        for _, block in blocks
+        for each in block.get("depends_on", ())
+        if "data.aws_vpc" in each or "remote_state" in each
+    ]
 
 
 def test_depends_on_for_lookups_gets_a_warning(stack: TerraformStack) -> None:

@@ -94,3 +94,22 @@ def test_every_cluster_warns_of_its_open_ranges(cloud: str, class_name: str) -> 
     warnings = list_warnings(stack.add_cluster("orders", **ranges, **stack.add_parts()))
     assert names
     assert {each.partition(":")[0] for each in warnings if "API to the internet" in each} == set(names)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("cloud", "class_name"), [each for each in CLASSES if each[0] != "kubernetes"])
+def test_every_cluster_warns_of_a_network_in_another_place(cloud: str, class_name: str) -> None:
+    setting = {"azure": "subscription_id", "digitalocean": "token", "oracle": "tenancy_ocid"}.get(
+        cloud, "region"
+    )
+    stack = TeamStack(App(), "shop", cloud, class_name)
+    cluster = stack.add_cluster(
+        "orders", provider=stack.aliased, max_nodes=None, **stack.add_parts("network")
+    )
+    cluster.node.validate()
+    assert "same account" not in str(list_warnings(cluster))
+    stack.aliased.add_override(setting, "elsewhere")
+    cluster.node.validate()
+    [warning] = [each for each in list_warnings(cluster) if each.startswith("shop/network must be")]
+    assert f"differ in {setting} (" in warning
+    assert "elsewhere" not in warning, "a setting can be a credential"

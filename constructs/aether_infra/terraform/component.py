@@ -225,7 +225,7 @@ class Component(Construct):
 
     def _depend_on_stacks(self, local: Sequence[Construct]) -> None:
         """Replace `depends_on` entries that point into other stacks, which Terraform rejects, by stack order."""
-        foreign = set(resource_addresses(*self._other_stacks)) - set(resource_addresses(*local))
+        foreign = _block_addresses(self._other_stacks) - _block_addresses(local)
         for block in _find_blocks(self):
             if entries := block.depends_on:
                 addresses = resolve(self, entries)
@@ -352,6 +352,17 @@ def _find_blocks(scope: IConstruct) -> list[TerraformResource | TerraformDataSou
     return [
         each for each in scope.node.find_all() if isinstance(each, TerraformResource | TerraformDataSource)
     ]
+
+
+def _block_addresses(scopes: Iterable[IConstruct]) -> set[str]:
+    """The addresses of all resources and data sources in the given constructs."""
+    addresses = set()
+    for block in (each for scope in scopes for each in _find_blocks(scope)):
+        if isinstance(block, TerraformResource):
+            addresses.add(resource_address(block))
+        else:
+            addresses.add(f"data.{block.terraform_resource_type}.{block.friendly_unique_id}")
+    return addresses
 
 
 def _provider_name(element: TerraformResource | TerraformDataSource | TerraformProvider) -> str:
