@@ -141,7 +141,7 @@ def maintain_host(vm: Vm) -> None:
 
 @frozen
 class Outage:
-    """A node starts without the registry and the log service. It waits for the others, but not for a lost response."""
+    """A node starts without the registry and the log service. Without the others, the VM gives up and tries again."""
 
     service: str
     kind: str
@@ -155,9 +155,12 @@ class Outage:
                 vm.guest.run(f"kill -9 {process}; tail --follow --pid={process} /dev/null")
             else:
                 vm.node.restart()
-            wait_for(failed.read_text, f"a request to {self.service}")
             if self.service in {"logs", "registry"}:
                 vm.node.wait_until_joined()
+            else:
+                attempt = "systemctl show --value --property=InvocationID aether"
+                vm.guest.wait_until(f'[ "$({attempt})" != {vm.guest.run(attempt).strip()} ]')
+            assert failed.read_text()
         vm.node.wait_until_joined()
 
 
@@ -166,15 +169,15 @@ def outages(*services: str) -> list[Outage]:
 
 
 STEPS = {
-    "aws": [reboot, update, Outage("logs", "hang")],
-    "azure": [reboot, Outage("secrets", "hang"), Outage("metadata", "down")],
+    "aws": [reboot, Outage("logs", "hang")],
+    "azure": [reboot, update],
     "digitalocean": [reboot, restart_engine, interrupt_installation, maintain_host],
     "gcp": [reboot, Outage("metadata", "hang"), fail_to_start],
     "oracle": [reboot, Outage("secrets", "down")],
 }
 WEEKLY_STEPS = {
-    "aws": [restart_engine, *outages("metadata", "secrets", "registry", "logs"), fail_to_start],
-    "azure": [update, *outages("metadata", "secrets", "registry"), maintain_host, fail_to_start],
+    "aws": [update, restart_engine, *outages("metadata", "secrets", "registry", "logs"), fail_to_start],
+    "azure": [*outages("metadata", "secrets", "registry"), maintain_host, fail_to_start],
     "digitalocean": [*outages("registry"), fail_to_start],
     "gcp": [restart_engine, *outages("metadata", "secrets", "registry", "logs")],
     "oracle": [*outages("metadata", "secrets", "registry"), fail_to_start],

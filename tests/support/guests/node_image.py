@@ -19,7 +19,10 @@ FAKE_JAVA = """\
 import ctypes, glob, runpy, shutil, sys, tempfile
 if "-jar" in sys.argv:
     with tempfile.TemporaryDirectory() as directory:
-        ctypes.CDLL(shutil.copy(glob.glob("/usr/lib/*/libz.so.1")[0], directory))
+        try:
+            ctypes.CDLL(shutil.copy(glob.glob("/usr/lib/*/libz.so.1")[0], directory))
+        except OSError as error:
+            sys.exit(f'Exception in thread "main" java.lang.UnsatisfiedLinkError: {error}')
 runpy.run_path("/app/aether-node.jar", run_name="__main__")
 """
 """Like Netty's `NativeLibraryLoader`, it unpacks a native library into the temporary directory and loads it."""
