@@ -329,8 +329,10 @@ class RealKubernetes(KubernetesPlatform):
                 lambda: process.poll() is not None or self._read_generation() != generation, TIMEOUT_SECONDS
             )
             if self._read_generation() != generation and not self._roll_out():
-                process.send_signal(signal.SIGINT)
+                # The provider ignores the first signal.
+                wait_until(lambda: process.send_signal(signal.SIGINT) or process.poll() is not None)
                 self._has_drift = True
+                return TIMED_OUT
             return " ".join(log.read_text("utf-8").split()) if process.wait(TIMEOUT_SECONDS) else ""
         finally:
             process.kill()

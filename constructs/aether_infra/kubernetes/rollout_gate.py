@@ -120,7 +120,7 @@ class RolloutGate(Construct):
     def _applied_revision(self) -> str:
         """The revision that new pods get. It differs from the configured one if the user ignores changes."""
         annotations = f"{self._stateful_set}.spec[0].template[0].metadata[0].annotations"
-        return f'try({annotations}["{REVISION_ANNOTATION}"], "")'
+        return f'nonsensitive(try({annotations}["{REVISION_ANNOTATION}"], ""))'
 
     def _is_unfinished(self, pods: str) -> str:
         """Return whether a pod is outdated or has never started, or none is ready."""
