@@ -46,7 +46,7 @@ class DigitaloceanStack(InfrastructureStack[DigitaloceanConfig]):
             self._add_alerts()
         runtime = self._add_outputs(
             application_url=self.nodes.application_url,
-            registry_url=self.registry.url,
+            registry_url=self._created_registry_url,
             network_id=self.network.network_id,
         )
         if "machine_template" in self.nodes.manager_settings:
@@ -59,6 +59,13 @@ class DigitaloceanStack(InfrastructureStack[DigitaloceanConfig]):
         """Only a project names its team. The constructs do not read one, because their token may lack that scope."""
         default = TerraformDataSource(self, "default-project", terraform_resource_type="digitalocean_project")
         pin_account(self, "DigitalOcean team", default.get_string_attribute("owner_uuid"))
+
+    @property
+    def _created_registry_url(self) -> str:
+        """`push-image.sh` targets the registry, and Terraform then only saves outputs that refer to it."""
+        host, name, repository = self.registry.url.split("/")
+        created = self.registry.registry
+        return f"{host}/{created.name if created else name}/{repository}"
 
     def _describe_cloud(self) -> Mapping[str, object]:
         return {**self.nodes.manager_settings, "dns_zone": self.domain.zone if self.domain else None}

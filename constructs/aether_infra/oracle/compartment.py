@@ -18,10 +18,12 @@ from aether_infra.oracle.bindings.identity_policy import IdentityPolicy
 from aether_infra.oracle.bindings.provider import OciProvider
 from aether_infra.oracle.config import DEFAULTS
 from aether_infra.oracle.home_region import add_home_provider
-from aether_infra.terraform.component import Component, MetaArguments, provider_of
+from aether_infra.terraform.component import Component, MetaArguments, provider_of, resource_addresses
+from aether_infra.terraform.data_sources import read_despite_updates
 from aether_infra.terraform.pinning import pin_protected_value
 from aether_infra.terraform.signature import validated
 from aether_infra.terraform.strings import to_expression, to_token
+from aether_infra.terraform.tree import scopes_of, stack_of
 
 STATEMENTS_QUOTA: Final = 50
 """The default service limit for the statements of one policy."""
@@ -123,6 +125,8 @@ class Compartment(Component):
         )
         policies.add_override("compartment_id", self.tenancy_id)
         policies.add_override("name", f"{name}-{self.region}")
+        if not any(isinstance(each, Component) for each in scopes_of(scope)):  # which would do this itself
+            self._at_synthesis(lambda: read_despite_updates(policies, resource_addresses(stack_of(scope))))
         return f"flatten(data.oci_identity_policies.{policies.friendly_unique_id}.policies[*].statements)"
 
     def add_policy(

@@ -58,7 +58,7 @@ class OracleStack(InfrastructureStack[OracleConfig]):
             self._pin_settings()
         self._add_outputs(
             application_url=self.nodes.application_url,
-            registry_url=self.registry.url,
+            registry_url=self._created_registry_url,
             network_id=self.network.network_id,
         )
         add_tags(self, self.tags)
@@ -69,6 +69,12 @@ class OracleStack(InfrastructureStack[OracleConfig]):
         pin_compartment(self, section.compartment_id, section.region)
         if section.in_kubernetes:
             pin_attachment_type(self.nodes, section.shape)
+
+    @property
+    def _created_registry_url(self) -> str:
+        """`push-image.sh` targets the repository, and Terraform then only saves outputs that refer to it alone."""
+        registry = self.registry
+        return f"{registry.url.partition('/')[0]}/{registry.repository.namespace}/{registry.name}"
 
     def _describe_cloud(self) -> Mapping[str, object]:
         runtime = {
