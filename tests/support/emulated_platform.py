@@ -73,6 +73,8 @@ class EmulatedPlatform:
         write_for_emulator(self._synthesize(config), self.directory, url=self.url, mirror=self.mirror)
         file = self.directory / "main.tf.json"
         document = json.loads(file.read_text("utf-8").replace(Config().image, config.image))
+        for function in document["resource"]["aws_lambda_function"].values():
+            function["timeout"] = 240  # A gate polls until then for a node that stays down.
         self.edit(document)
         file.write_text(json.dumps(document, indent=2), "utf-8")
         if not (self.directory / ".terraform").exists():

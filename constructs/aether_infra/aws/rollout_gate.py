@@ -206,7 +206,7 @@ class Gate:
                 raise self.stop(f"{other} has no service", advice)
         for other in blocking:
             if other not in self.deployed_at and not blocking_nodes(other, states):
-                self.deploy(services[other], definitions[other])
+                self.deploy(services[other], definitions[other], force=states[other] == DOWN)
                 break
         return f"{', '.join(blocking)} is down or unhealthy" if blocking else ""
 
@@ -238,7 +238,7 @@ class Gate:
             f"{len(old)} old tasks are left{last_stop(stopped)}"
         )
 
-    def deploy(self, service: Any, definition: str) -> None:
+    def deploy(self, service: Any, definition: str, *, force: bool = False) -> None:
         """Start a task, unless ECS is doing so. ECS launches no more tasks for a deployment that has failed."""
         name = service["serviceName"]
         primary = find_primary(service)
@@ -247,7 +247,7 @@ class Gate:
             changes["taskDefinition"] = definition
         if service.get("desiredCount") == 0:
             changes["desiredCount"] = 1
-        if changes or has_failed(primary):
+        if force or changes or has_failed(primary):
             self.ecs.update_service(cluster=self.cluster, service=name, forceNewDeployment=True, **changes)
         self.deployed_at[name] = self.clock.monotonic()
 
