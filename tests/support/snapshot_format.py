@@ -45,13 +45,15 @@ def _sources() -> dict[str, str]:
     package = Path(str(files("aether_infra")))
     paths = [
         *package.rglob("*.sh"),
+        package / "cluster/quorum.py",
         package / "cluster/update_guard.py",
         package / "cluster/update_machine.py",
     ]
     exchange = exchange_script().strip()
     found = {exchange: f"<digitalocean/exchange.py, sha256 {_digest(exchange)}>"}
     for path in paths:
-        source = path.read_text("utf-8")
+        # On a VM, the quorum rule takes the place of its import.
+        source = path.read_text("utf-8").rpartition(" import blocking_nodes\n")[2]
         stripped = strip_python_comments(source) if path.suffix == ".py" else strip_comments(source)
         for text in (insert_key_list(each).strip() for each in (source, stripped)):
             name = f"<{path.relative_to(package)}, sha256 {_digest(text)}>"
