@@ -106,10 +106,12 @@ def test_a_survivor_restarts_if_it_keeps_a_dead_connection_to_a_node_that_has_re
 
 @pytest.mark.parametrize(
     ("members", "can_write", "stops"),
-    [(CORE[:2], False, 1), (CORE[:2], True, 0), (CORE[:1], False, 0), ((*CORE[:2], "worker"), False, 0)],
+    [(CORE[:2], False, 1), (CORE[:2], True, 0), (CORE[:1], False, 1), ((*CORE[:2], "worker"), False, 0)],
     ids=["dead connection", "live connection", "no connection", "worker"],
 )
-def test_a_survivor_restarts_only_if_it_has_missed_the_loss_of_the_quorum(cluster, members, can_write, stops):
+def test_a_survivor_restarts_once_the_quorum_is_lost_unless_it_has_a_worker(
+    cluster, members, can_write, stops
+):
     survivor, *_ = form(cluster)
     cluster.update_views = lambda: None
     survivor.unreachable, survivor.members, survivor.can_write = CORE[1:], members, can_write

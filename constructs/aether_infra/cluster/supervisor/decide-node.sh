@@ -104,8 +104,7 @@ decide_leaderless() {
         echo 'restart a quorum of the core nodes runs, but has no leader'
     fi
 }
-# This node may be the last one with the cluster's state, so it is not restarted. When a cluster is created, the rolling
-# update must continue with the next node.
+# When a cluster is created, the rolling update must continue with the next node.
 decide_alone() {
     if [ "$is_cut_off" = no ]; then echo proceed; fi
 }

@@ -9,7 +9,7 @@
 # only if the others have everything that it has.
 #
 # Reads: API_CONFIG API_CONFIG_OVERRIDES API_LOADED_SLICES FAILING_WRITES_TIMEOUT READINESS_PATH REPEATED_REPAIR_TIMEOUT
-#   core live_peers members others size
+#   core members others size
 # Sets: nothing
 
 cluster_keys() { # host
@@ -45,13 +45,12 @@ has_waited_for_writes() {
 may_repair_writes() { # `yes` if this process has joined the cluster, and so may receive requests
     has_waited_for_writes && others_have_state && { [ "$1" = no ] || others_serve_slices; }
 }
-# A dead connection also hides the loss of the quorum: see `observe_connection`. The node would then pass its hanging
-# round to those that return. Restarting it discards only what Aether discards when it notices the loss. With a worker,
-# the state survives, so the node does not restart.
-has_missed_quorum_loss() {
-    [ -n "$API_CONFIG" ] || return
+# A process that has lost the quorum blocks the nodes that return. Either it takes their empty state while they take its
+# old one, and the election hangs, or a dead connection hides the loss from it, and writes hang. New processes restore the
+# applications from the record. Only with a worker does the state survive, so then the node keeps running.
+has_lost_quorum() {
     core_members=$(count_core_members)
-    [ "$core_members" -gt $((live_peers + 1)) ] && [ "$core_members" -lt "$size" ] && [ "$core_members" = "$(echo "$members" | wc -l)" ] &&
+    [ -n "$API_CONFIG" ] && [ "$core_members" -lt "$size" ] && [ "$core_members" = "$(echo "$members" | wc -l)" ] &&
         ! write_probe "$(now)"
 }
 # ECS replaces a task that has not joined for 100 s, even while the next node restarts. Joining needs writes.

@@ -121,7 +121,7 @@ watch_node() { # how often the node was restarted because it had not joined
         case $state in
         isolated | leaderless) [ "$has_joined" = yes ] || close_rollout_gate ;;
         alone)
-            if [ "$has_joined" = yes ] && has_lasted "$ISOLATED_TIMEOUT" && has_missed_quorum_loss; then
+            if [ "$has_joined" = yes ] && has_lasted "$ISOLATED_TIMEOUT" && has_lost_quorum; then
                 can_write=no
                 act 'repair it has lost the quorum'
             fi
