@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from kubernetes_platforms import SimulatedKubernetes, synthesize
-from quorum_cases import SIZES, all_cases
+from quorum_cases import SIZES, all_cases, distinct_cases
 from stateful_set_controller import new_controller, old_controller
 from terraform_console import Render, terraform_console
 from update_sequences import Config, Operator, generate_steps
@@ -41,7 +41,7 @@ def run_sequences(render: Render, count: int, **arguments: Any) -> None:
 
 @pytest.mark.parametrize("size", SIZES)
 def test_the_expression_passes_the_table_of_cases(render: Render, size: int) -> None:
-    cases = list(all_cases(size))
+    cases = list(all_cases(size) if size < 7 else distinct_cases(size))  # All 15,309 take too long.
     template = f"${{jsonencode([for case in cases : {may_stop('case[0]', 'case[1]')}])}}"
     results = render(template, {"cases": [(case.node, case.states) for case in cases]})
     assert json.loads(results) == [case.may_stop for case in cases]

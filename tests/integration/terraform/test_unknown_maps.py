@@ -106,6 +106,7 @@ def test_pods_get_the_entries_in_a_plan_of_the_real_provider(tmp_path: Path) -> 
     workload.add_sidecar("otel", image="otel:1", environment=map_variable(stack, "sidecar"))
     document = json.loads(Testing.synth(stack))
     pods, settings = only(document, "kubernetes_stateful_set_v1"), only(document, "kubernetes_config_map_v1")
+    del pods["spec"]["update_strategy"]  # The rollout gate needs a cluster.
     resources = {
         "kubernetes_stateful_set_v1": {"nodes": {name: pods[name] for name in ("metadata", "spec")}},
         "kubernetes_config_map_v1": {
@@ -113,7 +114,8 @@ def test_pods_get_the_entries_in_a_plan_of_the_real_provider(tmp_path: Path) -> 
         },
     }
     text = json.dumps({"resource": resources})
-    text = re.sub(r"kubernetes_config_map_v1\.[\w-]+\.data", "{}", text)
+    text = re.sub(r"kubernetes_config_map_v1\.[\w-]+\.data", "var.environment", text)
+    text = re.sub(r"local\.[\w-]+\.template", "{}", text)
     text = re.sub(r"\$\{length\(kubernetes_namespace_v1[^}]*}", "orders", text)
     planned = plan(
         tmp_path, document, json.loads(text), f"-plugin-dir={mirror}",
@@ -126,6 +128,9 @@ def test_pods_get_the_entries_in_a_plan_of_the_real_provider(tmp_path: Path) -> 
     [metadata], (node, sidecar) = template["metadata"], template["spec"][0]["container"]
     [secret] = [
         each["value_from"][0]["secret_key_ref"][0] for each in node["env"] if each["name"] == "DB_PASSWORD"
+    ]
+    assert [each["value"] for each in node["env"] if each["name"] == "GREETING"] == [
+        AWKWARD.replace("$", "$$")
     ]
     assert (secret["name"], secret["key"]) == ("database", "password")
     assert [(each["name"], each["value"]) for each in sidecar["env"]] == [("A", "$$(B)")]
