@@ -97,6 +97,7 @@ def _convert(value: Any) -> Any:
         return [_convert(item) for item in value]
     if isinstance(value, str):
         value = re.sub(r'^\$\{.* \? "(\w+)" : "\w+"}$', r"\1", value)  # the usual one of two constants
+        value = re.sub(r"^\$\{.* \? null : .*}$", "", value)  # a variable's value, if it has `value_from`
         return re.sub(r"(?<!\$)\$\{[^}]*\}", "reference", value)
     if not isinstance(value, dict):
         return value

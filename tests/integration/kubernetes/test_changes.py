@@ -94,6 +94,12 @@ def pod_ids(core: client.CoreV1Api, namespace: str, label: str = "aether-role=co
     return {pod.metadata.uid for pod in core.list_namespaced_pod(namespace, label_selector=label).items}
 
 
+def serving_ids(core: client.CoreV1Api, namespace: str) -> set[str]:
+    """UIDs of the pods that receive requests."""
+    subsets = core.read_namespaced_endpoints("aether", namespace).subsets or ()
+    return {address.target_ref.uid for subset in subsets for address in subset.addresses or ()}
+
+
 def run_documented(heading: str, kubeconfig: Path, namespace: str) -> None:
     """Run the `kubectl` commands in a section of the documentation, for another namespace."""
     path = os.pathsep.join(filter(None, [os.environ.get("KUBERNETES_BIN"), os.environ["PATH"]]))
@@ -296,7 +302,9 @@ def test_a_shared_cluster_keeps_foreign_metadata_and_rejects_the_wrong_target(
     core.patch_namespaced_service_account("aether-node", "shared", {"imagePullSecrets": [{"name": "own"}]})
     restart = {"metadata": {"annotations": {"kubectl.kubernetes.io/restartedAt": "2026-01-01T00:00:00Z"}}}
     apps = client.AppsV1Api(core.api_client)
+    old_pods = pod_ids(core, "shared")
     apps.patch_namespaced_stateful_set("aether-node", "shared", {"spec": {"template": restart}})
+    wait_until(lambda: len(serving_ids(core, "shared") - old_pods) == 3)
     assert_unchanged(cluster.directory)
 
     (tmp_path / "billing").mkdir()
