@@ -1,0 +1,181 @@
+"""Real Docker builds both Dockerfiles, and runs the images as Fargate and the manager's VMs do."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable
+from functools import cache
+
+import empty_clouds
+import pytest
+from guests.builder import Builder
+from guests.fargate import Task
+from guests.guest import NEEDS_GUESTS, Guest
+from guests.node_image import NODE_JAR, push_node_image
+from guests.nodes import SECTIONS
+from guests.seeds import CLUSTER, VmStack
+from servers import TIMEOUT_SECONDS
+from synthesis import synthesized_stacks
+from vm_services import KEYS, REGISTRIES
+
+from aether_infra.cli.bundled import DEMO, DEMO_APPLICATION
+from aether_infra.digitalocean.manager import TOKEN as TOKEN_FILE
+
+pytestmark = [NEEDS_GUESTS, pytest.mark.terraform, pytest.mark.timeout(3600)]
+
+PUBLIC = REGISTRIES["digitalocean"]
+ADMIN_KEY = KEYS["AETHER_API_KEYS"].partition(":")[0]
+CONFIG = f"""
+cluster.name = "{CLUSTER}"
+node.heap = "512m"
+[cloud]
+image = "{{image}}"
+health = {{{{ interval_seconds = 5, timeout_seconds = 2 }}}}
+manager = {{{{ enabled = true, image = "{{registry}}/manager:{{cloud}}" }}}}
+[cloud.{{cloud}}]
+"""
+
+
+def synthesize(cloud: str, section: str = "", image: str = f"{PUBLIC}/aether/node:1") -> VmStack:
+    registry = PUBLIC if cloud == "aws" else REGISTRIES[cloud]  # Fargate logs in by itself
+    config = CONFIG.format(cloud=cloud, image=image, registry=registry) + section
+    return VmStack(cloud, synthesized_stacks(config)[cloud])
+
+
+@cache
+def start_clouds(guest: Guest) -> None:
+    (guest.share / "clouds").mkdir()
+    shutil.copy(empty_clouds.__file__, guest.share / "clouds")
+    guest.run("systemd-run --unit=clouds --working-directory=/share/clouds python3 empty_clouds.py")
+    guest.wait_until(f"curl -sSf http://127.0.0.1:{empty_clouds.PORT}")
+
+
+def build_manager(builder: Builder, cloud: str) -> str:
+    """Build the manager's image, and add a layer that points its SDK at the fake clouds."""
+    guest = builder.guest
+    image = f"{PUBLIC}/manager:{cloud}"
+    builder.build_manager(f"runtime-{cloud}", "manager")
+    start_clouds(guest)
+    variables = empty_clouds.sdk_environment(guest.seed.address, "/certificate.pem")
+    lines = [
+        "FROM manager",
+        "COPY certificate.pem /",
+        *(f"ENV {name}={text}" for name, text in variables.items()),
+    ]
+    (guest.share / "clouds/Dockerfile").write_text("\n".join(lines), "utf-8")
+    guest.run(f"docker build --tag {image} /share/clouds")
+    return image
+
+
+def check_manager(client: Guest, address: str, key: str, restart: Callable[[], None]) -> None:
+    """The manager reaches its cloud, serves the dashboard, checks keys, and keeps its journal."""
+    url = f"http://{address}:8081"
+    curl = "curl -sSf -m 60"
+    scale = f"{curl} -H 'X-API-Key: {key}' {url}/api/cloud/scale"
+    client.wait_until(f"{curl} {url}/health/ready")
+    assert "<html" in client.run(f"{curl} {url}")
+    assert "401" in client.attempt(f"{curl} {url}/api/cloud/scale").stderr
+    assert json.loads(client.run(scale)).get("automatic", True)
+    client.run(f"""{scale} -X PUT --json '{{"workers": 0}}'""")
+    restart()
+    assert json.loads(client.wait_until(scale))["automatic"] is False
+
+
+def test_fargate_runs_a_node_and_the_manager(builder: Builder) -> None:
+    """One test does both, because the boot is the expensive part."""
+    guest = builder.guest
+    stack = synthesize("aws")
+    push_node_image(builder.network)
+    node = Task(guest, stack, "node-1")
+    node.start()
+    build_manager(builder, "aws")
+    node.wait_until_healthy()
+    assert "UP" in guest.run(f"curl -sSf -m 60 http://{node.address}:8080/health/live")
+    assert guest.run("docker exec node-1 touch /data/kept; stat -c %u /efs/node-1/kept") == "1000\n"
+
+    manager = Task(guest, stack, "manager")
+    manager.start()
+    assert node.stop() in {0, 143}
+    assert "Shutdown requested" in guest.read_cloud_log()
+    manager.wait_until_healthy()
+
+    def replace_task() -> None:
+        assert manager.stop() == 0
+        manager.start()
+
+    check_manager(guest, manager.address, ADMIN_KEY, replace_task)
+    assert manager.read_anonymous_mib() < int(manager.definition["memory"])
+    assert manager.stop() == 0
+
+
+@pytest.mark.weekly
+@pytest.mark.skipif(not NODE_JAR, reason="AETHER_NODE_JAR is not set: no real nodes")
+def test_the_patched_image_serves_the_demo_on_fargate_also_with_new_tasks(builder: Builder) -> None:
+    guest = builder.guest
+    builder.build_node(NODE_JAR, "my-node:1.0.0-alpha")
+    stack = synthesize("aws", "cpu = 512\nmemory_mib = 1024", image="my-node:1.0.0-alpha")
+    tasks = [Task(guest, stack, f"node-{number}") for number in (1, 2, 3)]
+
+    def start_cluster() -> None:
+        for task in tasks:
+            task.start()
+        for task in tasks:
+            task.wait_until_healthy()
+            guest.wait_until(f"curl -sSf -m 60 http://{task.address}:8080/health/ready")
+
+    def check_and_stop_cluster() -> None:
+        for task in tasks:
+            header = f"X-API-Key: {KEYS['AETHER_CLIENT_KEY']}"
+            response = guest.wait_until(f"curl -sSf -m 60 -H '{header}' http://{task.address}:8070/hello/you")
+            assert json.loads(response) == {"message": "Hello, you!"}
+            assert 512 + task.read_anonymous_mib() < int(task.definition["memory"]), "a full heap must fit"
+        guest.run("docker stop node-1 node-2 node-3")
+        assert {task.stop() for task in tasks} <= {0, 143}
+
+    start_cluster()
+    in_network = ["nsenter", "--net", f"--target={guest.process.pid}", "env", f"AETHER_API_KEY={ADMIN_KEY}"]
+    deploy = ["app", "deploy", *DEMO_APPLICATION, "--url", f"http://{tasks[0].address}:8080"]
+    command = [*in_network, sys.executable, "-m", "aether_infra.cli", *deploy]
+    subprocess.run(command, cwd=DEMO, check=True, timeout=3 * TIMEOUT_SECONDS)
+    check_and_stop_cluster()
+    start_cluster()
+    check_and_stop_cluster()
+
+
+@pytest.mark.weekly
+@pytest.mark.parametrize("cloud", ["azure", "digitalocean", "gcp", "oracle"])
+def test_the_manager_runs_on_its_vm(builder: Builder, cloud: str) -> None:
+    builder.guest.run(f"docker push {build_manager(builder, cloud)}")
+    stack = synthesize(cloud, SECTIONS[cloud])
+    vm = builder.network.add_guest(stack.seed("manager"))
+    vm.boot()
+    if cloud == "digitalocean":  # the first node generates the keys, and the operator stores a token
+        builder.network.add_guest(stack.seed("node-1")).boot()
+        vm.wait_until(f"mountpoint $(dirname {TOKEN_FILE}); echo {empty_clouds.TOKEN} >{TOKEN_FILE}")
+    keys = vm.wait_until('. /etc/aether/settings.sh; "$ENGINE" exec aether printenv AETHER_API_KEYS')
+
+    def reboot() -> None:
+        vm.shut_down()
+        vm.boot()
+
+    check_manager(builder.guest, vm.seed.address, keys.partition(":")[0], reboot)
+    assert not re.search("Traceback|Read-only|status 137", vm.read_journal() + vm.read_cloud_log())
+    vm.run("ip link delete eth0")  # the next manager has the same address
+    builder.guest.run("ip neighbour flush all")
+    vm.shut_down()
+
+
+@pytest.mark.weekly
+@pytest.mark.parametrize("extra", ["", "aws", "runtime-k8s"])
+def test_a_wrong_extra_fails_the_build_of_the_manager(builder: Builder, extra: str) -> None:
+    builder.build_manager("runtime-kubernetes", "manager")
+    builder.guest.run(
+        "docker run --rm --network=none --entrypoint=python manager -c 'import aether_infra.kubernetes.nodes'"
+    )
+    failed = builder.guest.attempt(builder.manager_command(extra, "wrong"))
+    assert failed.returncode
+    assert re.search("one of these: runtime-aws .*runtime-kubernetes", failed.stderr)
