@@ -32,6 +32,7 @@ ON_ANY_RESOURCE = {
     "ec2:TerminateInstances",  # only with the cluster's tag
     "ecr:GetAuthorizationToken",
     "ecs:ListTasks",  # only in the ECS cluster
+    "elasticloadbalancing:DescribeTargetHealth",  # has no resource-level permissions
     "logs:CreateLogGroup",  # denied
     "logs:DescribeLogGroups",
     "ssm:DescribeInstanceAssociationsStatus",  # the instances do not exist yet
