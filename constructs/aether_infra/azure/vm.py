@@ -459,7 +459,7 @@ class VmCluster(AzureCluster, VmClusterConstruct[VirtualMachine, LinuxVirtualMac
             input={"machine": vm.machine.id, "revision": revision},
             # Terraform also stops a VM to undo a resize that was made outside it.
             lifecycle=TerraformResourceLifecycle(
-                replace_triggered_by=[f"{resource_address(vm.machine)}.size"]
+                replace_triggered_by=[f"{resource_address(vm.machine)}.{name}" for name in ("id", "size")]
             ),
             depends_on=after,
         )
