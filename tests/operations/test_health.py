@@ -135,6 +135,8 @@ def test_status_names_a_restart_that_works_while_writes_fail(deployed: Deploymen
 
 MANAGER = '[cloud.manager]\nenabled = true\nimage = "m:1"'
 WORKER = LABELS | {"aether-role": "worker"}
+NEW = -24 * 60
+"""The age in minutes of a pod that is still new when a test runs, however long after its collection."""
 
 
 def pod(name: str, labels: dict[str, str], status: dict[str, Any]) -> dict[str, Any]:
@@ -158,7 +160,7 @@ def failing_service(failed: int) -> dict[str, Any]:
     }
 
 
-PENDING_MANAGER = pod("m", LABELS | {"app.kubernetes.io/name": "aether-manager"}, unschedulable(0))
+PENDING_MANAGER = pod("m", LABELS | {"app.kubernetes.io/name": "aether-manager"}, unschedulable(NEW))
 WORKER_SERVICE = ("aws_ecs_service", {"name": "shop-workers", "cluster": ECS})
 
 
@@ -170,7 +172,7 @@ WORKER_SERVICE = ("aws_ecs_service", {"name": "shop-workers", "cluster": ECS})
         (
             "kubernetes",
             "min_nodes = 4\nmax_nodes = 4",
-            pods(pod("w", WORKER, unschedulable(0))),
+            pods(pod("w", WORKER, unschedulable(NEW))),
             "has 0 workers, but min_nodes asks for 1\n  the worker w is not ready: Pending: Unschedulable",
         ),
         (
@@ -205,7 +207,7 @@ def test_a_cluster_without_its_manager_or_its_workers_is_not_healthy(
 
 def test_workers_that_are_starting_or_were_replaced_are_no_problem(deployed: Deployment) -> None:
     creating = {"containerStatuses": [{"state": {"waiting": {"reason": "ContainerCreating"}}}]}
-    statuses = [creating, unschedulable(0), unschedulable(60) | {"phase": "Failed"}]
+    statuses = [creating, unschedulable(NEW), unschedulable(60) | {"phase": "Failed"}]
     deployed.create("kubernetes", pods(*(pod(f"w{n}", WORKER, each) for n, each in enumerate(statuses))))
     assert run(["status"]) == 0
 
