@@ -63,7 +63,9 @@ def test_pod_arguments_keep_the_placement_and_the_security_of_every_pod() -> Non
         "volume": [{"name": "cache", "empty_dir": {}}],
     }
     workload = create(pod=pod, max_nodes=5, autoscaler=False)
-    manager = Manager(TerraformStack.of(workload), "manager", workload=workload, image="manager:1", pod=pod)
+    manager = Manager(
+        TerraformStack.of(workload), "manager", workload=workload, image="manager:1", runtime={}, pod=pod
+    )
     document = synthesize(workload)
     owners = (workload.stateful_set, workload.deployment, manager.deployment)
     core, _, managing = pods = [find_block(document, each)["spec"]["template"]["spec"] for each in owners]
