@@ -34,7 +34,7 @@ class Membership:
             size = int(topology.get("clusterSize", len(listed)))
             # Nodes beyond `size` are new or retiring. A pod keeps deleted nodes in its list until it restarts.
             core = [*listed[:size], *(node for node in listed[size:] if node in connected)]
-            leader = str(status["cluster"].get("leaderId") or "none")
+            leader = str(status["cluster"].get("leaderId") or status.get("leader") or "none")
             return cls(status["nodeId"], "" if leader == "none" else leader, core, connected, size)
         except (AttributeError, LookupError, OverflowError, TypeError) as error:
             raise ValueError(f"malformed status: {error!r}") from error
