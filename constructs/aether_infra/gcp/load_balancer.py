@@ -163,7 +163,7 @@ class LoadBalancer(Component):
         if unknown:
             match = {"versioned_expr": "SRC_IPS_V1", "config": {"src_ip_ranges": "${rule.value}"}}
             rule = {"action": "allow", "priority": f"${{{FIRST_PRIORITY} + rule.key}}", "match": match}
-            chunks = f"${{nonsensitive(chunklist({as_reference(allowed_cidrs)}, {CIDRS_PER_RULE}))}}"
+            chunks = f"${{chunklist({as_reference(allowed_cidrs)}, {CIDRS_PER_RULE})}}"
             policy.add_override("dynamic.rule", {"for_each": chunks, "content": rule})
         return policy
 
