@@ -16,7 +16,7 @@ from guests.builder import Builder
 from guests.fargate import Task
 from guests.guest import NEEDS_GUESTS, Guest
 from guests.node_image import NODE_JAR, push_node_image
-from guests.nodes import SECTIONS
+from guests.nodes import GRACEFUL_STOP, SECTIONS
 from guests.seeds import CLUSTER, VmStack
 from servers import TIMEOUT_SECONDS
 from synthesis import synthesized_stacks
@@ -34,7 +34,7 @@ cluster.name = "{CLUSTER}"
 node.heap = "512m"
 [cloud]
 image = "{{image}}"
-health = {{{{ interval_seconds = 5, timeout_seconds = 2 }}}}
+health = {{{{ interval_seconds = 5, timeout_seconds = 4, start_seconds = 300 }}}}
 manager = {{{{ enabled = true, image = "{{registry}}/manager:{{cloud}}" }}}}
 [cloud.{{cloud}}]
 """
@@ -100,7 +100,7 @@ def test_fargate_runs_a_node_and_the_manager(builder: Builder) -> None:
     manager = Task(guest, stack, "manager")
     manager.start()
     assert node.stop() in {0, 143}
-    assert "Shutdown requested" in guest.read_cloud_log()
+    assert GRACEFUL_STOP in guest.read_cloud_log()
     manager.wait_until_healthy()
 
     def replace_task() -> None:
@@ -121,10 +121,10 @@ def test_the_patched_image_serves_the_demo_on_fargate_also_with_new_tasks(builde
     tasks = [Task(guest, stack, f"node-{number}") for number in (1, 2, 3)]
 
     def start_cluster() -> None:
-        for task in tasks:
+        for task in tasks:  # as in a first deployment
             task.start()
-        for task in tasks:
             task.wait_until_healthy()
+        for task in tasks:
             guest.wait_until(f"curl -sSf -m 60 http://{task.address}:8080/health/ready")
 
     def check_and_stop_cluster() -> None:

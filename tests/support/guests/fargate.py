@@ -77,7 +77,7 @@ class Task:
     def wait_until_healthy(self) -> None:
         """Wait for the health check, but fail as soon as the container exits."""
         state = f"docker inspect --format '{{{{.State.Status}}}}' {self.name}"
-        result = self.guest.wait_until(f"{self.health_check} || {state} | grep exited")
+        result = self.guest.wait_until(f"{self.health_check} || {{ sleep 5; {state} | grep exited; }}")
         assert "exited" not in result, self.guest.run(f"docker logs {self.name} 2>&1")
 
     def read_anonymous_mib(self) -> int:
