@@ -109,7 +109,7 @@ def test_a_domain_gets_one_record_across_stacks() -> None:
 def test_an_existing_network_is_checked(build: Callable[..., Any]) -> None:
     subnets = {"private_subnet_ids": ["subnet-a", "subnet-b"], "public_subnet_ids": ["subnet-c", "subnet-d"]}
     stack = build(lambda stack: aws.ExistingNetwork(stack, "network", vpc_id="vpc-1", **subnets))
-    (vpc,) = stack.document["data"]["aws_vpc"].values()
+    (vpc,) = (each for each in stack.document["data"]["aws_vpc"].values() if "lifecycle" in each)
     messages = [check["error_message"] for check in vpc["lifecycle"]["precondition"]]
     assert len(messages) == 3
     assert "enableDnsHostnames" in vpc["lifecycle"]["postcondition"][0]["error_message"]
@@ -141,7 +141,11 @@ def test_arguments_accept_values_that_are_unknown_until_apply(build: Callable[..
         for rule in stack.resources("vpc_security_group_ingress_rule").values()
         if rule.get("from_port") == 80
     }
-    assert rules == {("${var.one}", None), ("10.0.0.0/8", None), ("${each.value}", "${toset(var.more)}")}
+    assert rules == {
+        ("${var.one}", None),
+        ("10.0.0.0/8", None),
+        ("${each.value}", "${toset(nonsensitive(toset(var.more)))}"),
+    }
 
 
 def test_applications_are_open_to_an_existing_vpc_by_default(build: Callable[..., Any]) -> None:

@@ -24,7 +24,9 @@ def list_warnings(construct: Any) -> list[str]:
 
 
 def add_fargate(**arguments: Any) -> Any:
-    return TeamStack(App(), "shop", "aws", "FargateCluster").add_cluster("orders", **arguments)
+    return TeamStack(App(), "shop", "aws", "FargateCluster").add_cluster(
+        "orders", max_nodes=None, **arguments
+    )
 
 
 def load_warnings(image: str = IMAGE, settings: Any = None, secrets: Any = None, **aws: Any) -> set[Any]:
@@ -55,7 +57,7 @@ def test_the_defaults_and_references_cause_no_warning() -> None:
     image = f"{OFFICIAL}:{stack.add_variable('tag').string_value}"
     workload = stack.add_cluster("orders", image=image, max_nodes=None, cluster=AetherCluster(name="orders"))
     workload.expose("management", stack.add_variable("cidrs", "list(string)").list_value)
-    assert list_warnings(workload) == list_warnings(stack.add_cluster("billing")) == []
+    assert list_warnings(workload) == list_warnings(stack.add_cluster("billing", max_nodes=None)) == []
 
 
 def test_an_unknown_tag_says_which_release_is_assumed() -> None:
@@ -82,7 +84,8 @@ def test_each_warning_reaches_the_manifest_once(tmp_path: Path) -> None:
     app.synth()
     annotations = json.loads((tmp_path / "manifest.json").read_text("utf-8"))["stacks"]["shop"]["annotations"]
     names = [each["message"].partition(":")[0] for each in annotations]
-    assert names == ["image", "management_cidrs", "management_cidrs"]
+    assert names == ["image", "max_nodes", "management_cidrs", "management_cidrs"]
+    assert "pass core_nodes=5" in annotations[1]["message"]
 
 
 @pytest.mark.slow

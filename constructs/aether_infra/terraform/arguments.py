@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from cdktf import Fn, Precondition, TerraformIterator, TerraformLocal, Token
+from cdktf import Fn, ListTerraformIterator, Precondition, TerraformIterator, TerraformLocal, Token
 from constructs import Construct
 
 from aether_infra.cluster.names import contains_token
@@ -83,7 +83,7 @@ def as_reference(collection: Iterable[str]) -> str:
     return f"${token[1:]}"
 
 
-def iterate_list(items: Sequence[str]) -> TerraformIterator:
+def iterate_list(items: Sequence[str]) -> ListTerraformIterator:
     """Iterate over an unknown list. It may be sensitive, as every SSM parameter is, which `for_each` would reject."""
     return TerraformIterator.from_list(Token.as_list(Fn.nonsensitive(Fn.toset(list(items)))))
 
