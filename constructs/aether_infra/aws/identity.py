@@ -23,7 +23,7 @@ from aether_infra.aws.account import account_id, partition
 from aether_infra.aws.limits import INLINE_POLICIES
 from aether_infra.cluster.markers import RETAINED_POLICY
 from aether_infra.cluster.names import contains_token, resource_name
-from aether_infra.terraform.arguments import is_unknown
+from aether_infra.terraform.arguments import find_references, is_unknown, reject
 from aether_infra.terraform.stable_id import stable_id
 from aether_infra.terraform.strings import TOKEN
 from aether_infra.terraform.tree import once_per_construct
@@ -136,6 +136,7 @@ class ServiceRole(Construct):
     def __init__(
         self, scope: Construct, id_: str, *, name: str, service: str, managed_policies: Sequence[str] = ()
     ) -> None:
+        reject(find_references(managed_policies=managed_policies))
         super().__init__(scope, id_)
         # The condition prevents confused deputy attacks. EC2 does not set `aws:SourceAccount`.
         same_account = Condition("StringEquals", "aws:SourceAccount", [account_id(self)])

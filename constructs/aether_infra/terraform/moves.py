@@ -70,10 +70,15 @@ def original_expression(scope: Construct, value: str | float) -> str:
     return text
 
 
+def has_move(resource: TerraformResource) -> bool:
+    """Whether the team has moved a resource with cdktf's methods. In Python, `has_resource_move` fails for an id."""
+    return bool(resource.to_metadata().get("moved"))
+
+
 def former_addresses(resource: TerraformResource) -> list[str]:
     """The addresses that a resource had before `move_construct` and its own `move_from_id`, oldest first."""
     addresses = [f"{resource.terraform_resource_type}.{name}" for name in _list_former_names(resource)]
-    if resource.has_resource_move():
+    if has_move(resource):
         [move] = resource.to_terraform()["moved"]
         addresses.append(move["from"])
     return [each for each in dict.fromkeys(addresses) if each != resource_address(resource)]
@@ -158,7 +163,7 @@ class _MovedBlocks(TerraformElement):
 
 def _list_steps(resource: TerraformResource) -> list[str]:
     """Terraform allows one move to each address. If a resource already has one, ours lead to where that starts."""
-    if resource.has_resource_move():
+    if has_move(resource):
         return former_addresses(resource)
     own = resource.node.try_find_child("moved")
     return [
