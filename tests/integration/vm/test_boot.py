@@ -50,6 +50,8 @@ def first_boot(vm: Vm) -> None:
     expected = ENVIRONMENT | {"NODE_ID": "node-1"} | (SECRETS if vm.cloud in SECRET_REFERENCES else {})
     environment = vm.node.read_environment()
     assert {name: environment[name] for name in expected} == expected
+    own_host = environment["CLUSTER_PEERS"].split(":")[1]
+    assert "UP" in vm.node.engine(f"exec aether wget -qO- http://{own_host}:8080/health/live")
     assert "UP" in vm.network.run("curl", "-sSf", f"http://{vm.guest.seed.address}:8080/health/live")
     assert vm.node.engine("exec aether id -u") == "1000"
     if vm.cloud == "gcp":

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -197,10 +198,15 @@ class Guest:
 
 def _create_cgroups() -> list[Path]:
     """Create a cgroup in each hierarchy that a guest uses, so that its systemd manages no other process."""
-    is_unified = (CGROUPS / "cgroup.controllers").exists()
-    hierarchies = [""] if is_unified else ["devices", "systemd", "unified"]
+    if (CGROUPS / "cgroup.controllers").exists():
+        hierarchies = [""]
+    else:
+        own = re.search(r"\bcpu\b.*:(.*)", Path("/proc/self/cgroup").read_text())[1]
+        hierarchies = ["devices", "systemd", "unified", f"cpu{own}"]
     name = f"aether-guest-{uuid.uuid4().hex}"
     cgroups = [CGROUPS / hierarchy / name for hierarchy in hierarchies]
     for cgroup in cgroups:
         cgroup.mkdir()
+        for shares in cgroup.glob("cpu.shares"):
+            shares.write_text("8192")  # our scripts have timeouts, so other tests must not starve a guest
     return cgroups

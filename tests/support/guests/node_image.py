@@ -43,7 +43,7 @@ def push_node_image(network: Network, image: str = "aether/node:1") -> None:
         archive.add(Path(NODE_JAR or FAKES / "container_bin/java").resolve(), "app/aether-node.jar")
         if NODE_JAR:
             archive.dereference = True
-            archive.add(Path(shutil.which("java")).resolve().parents[1], "opt/java")
+            archive.add(Path(shutil.which("java")).resolve().parents[1], "opt/java", filter=_without_sources)
         else:
             _add(archive, "opt/java/bin/java", FAKE_JAVA)
     settings = {
@@ -53,6 +53,10 @@ def push_node_image(network: Network, image: str = "aether/node:1") -> None:
         "WorkingDir": "/app",
     }
     network.push(image, [layer.getvalue()], settings)
+
+
+def _without_sources(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
+    return None if entry.name.endswith(("/jmods", "/src.zip")) else entry
 
 
 def _add(archive: tarfile.TarFile, name: str, content: str = "") -> None:

@@ -35,7 +35,7 @@ ATTRIBUTE_VALUES = {
     "azurerm_key_vault_secret": "https://shop.vault.azure.net/secrets/{}",
     "google_secret_manager_": "projects/shop/secrets/{}",
     "oci_core_subnet.*cidr_block": f"{SUBNET}.0/24",
-    **{rf".*_{name}_.*\.\w*address": address for name, address in ADDRESSES.items()},
+    **{rf".*_{name}[-_].*\.\w*address": address for name, address in ADDRESSES.items()},
     "": "{}",
 }
 """Values that are unknown until apply, by a pattern of their reference. `{}` is the name of the resource."""
