@@ -22,7 +22,7 @@ from aether_infra.review.plan import Outputs
 from aether_infra.review.predict import Prediction
 from aether_infra.review.stack import Stack, list_arguments
 
-pytestmark = [pytest.mark.slow, pytest.mark.parametrize("cloud", PROVIDERS)]
+pytestmark = pytest.mark.slow
 SOURCE = "terraform_data.source"
 """The team's resource that all references lead to."""
 FORMER_NAMES = {"operating_system": "node_os", "machine_image": "vm_image"}
@@ -66,6 +66,10 @@ def render_in_wrapper(cloud: str, *paths: str) -> dict[str, Any]:
     return program.run(cloud)
 
 
+# The program for AWS is the largest by far, and CI moves a cluster on the AWS emulator.
+@pytest.mark.parametrize(
+    "cloud", [pytest.param(each, marks=pytest.mark.weekly) if each == "aws" else each for each in PROVIDERS]
+)
 def test_everything_can_move_and_nothing_collides(cloud: str) -> None:
     before = render_in_wrapper(cloud, "orders")
     after = render_in_wrapper(cloud, "orders", "services/shop")
@@ -121,6 +125,7 @@ class ReferringGuest(Guest):
         return value
 
 
+@pytest.mark.parametrize("cloud", PROVIDERS)
 def test_references_work_and_their_resource_can_be_retagged(cloud: str) -> None:
     document = ReferringGuest(cloud).run(cloud)
     text = json.dumps(document)
