@@ -60,12 +60,12 @@ class NodeSecrets:
             self.given |= {name: f"{STORED_SECRET}/{name}" for name in stored.objects}
         add_secret = partial(KubernetesResource, scope, type_="secret_v1", data_wo_revision=1, **metadata)
         values = generate_api_keys(scope, "api-key")
-        self.keys = add_secret("keys", name=GENERATED_SECRET, data_wo=values)
+        self.keys = add_secret(id_="keys", name=GENERATED_SECRET, data_wo=values)
         self.revision = self.keys.uid
         self.references = {name: f"{GENERATED_SECRET}/{name}" for name in values} | self.given
         if CLIENT_KEY in missing_variables(self.given):
             self.revision += add_secret(
-                "client-key", name=CLIENT_SECRET, data_wo={CLIENT_KEY: "${uuid()}"}
+                id_="client-key", name=CLIENT_SECRET, data_wo={CLIENT_KEY: "${uuid()}"}
             ).uid
             self.references[CLIENT_KEY] = f"{CLIENT_SECRET}/{CLIENT_KEY}"
 
