@@ -129,7 +129,7 @@ class Manager(ManagerConstruct):
             "env_from": [{"config_map_ref": {"name": config_map.name}}],
             "env": secret_variables(keys),
             "port": [{"name": "api", "container_port": self._port}],
-            "startup_probe": {**live, "period_seconds": 5, "timeout_seconds": 5, "failure_threshold": 12},
+            "startup_probe": {**live, "period_seconds": 5, "timeout_seconds": 5, "failure_threshold": 60},
             "liveness_probe": {**live, "period_seconds": 10, "timeout_seconds": 5},
             "readiness_probe": {**ready, "period_seconds": 10, "timeout_seconds": 5},
             "resources": {"requests": size, "limits": size},

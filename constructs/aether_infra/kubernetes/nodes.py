@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from datetime import datetime
 from http import HTTPStatus
+from pathlib import Path
 from typing import Any, Final
 
 import urllib3
@@ -86,7 +87,10 @@ class KubernetesNodes:
         self._update_dns_record = update_dns_record
         configuration = client.Configuration()
         with translate_errors("connect to Kubernetes"):
-            config.load_config(client_configuration=configuration)  # type: ignore[no-untyped-call]
+            # In a pod, `config.load_config` would log that the service account "might not work".
+            has_kubeconfig = Path(config.KUBE_CONFIG_DEFAULT_LOCATION).expanduser().exists()
+            load: Any = config.load_kube_config if has_kubeconfig else config.load_incluster_config
+            load(client_configuration=configuration)
         configuration.retries = 0  # The manager retries failed calls itself.
         connection: Any = client.ApiClient(configuration)
         if configuration.verify_ssl and configuration.ssl_ca_cert:
