@@ -14,6 +14,7 @@ from cdktf import TerraformResource, TerraformStack
 from aether_infra.cluster.names import DESTROY_GUARD
 from aether_infra.cluster.resource_types import has_role
 from aether_infra.terraform.builtin import resource_address
+from aether_infra.terraform.moves import has_move
 
 KEY: Final = "To destroy the cluster, set protect to false and deploy first"
 """The key of the guard's only instance. States contain it, so it must never change."""
@@ -49,7 +50,7 @@ def guard_unprotected_stack(stack: TerraformStack, released: Iterable[str]) -> d
 
 def _has_block(resource: TerraformResource) -> bool:
     """After `move_to`, cdktf renders a resource only as a `moved` block."""
-    return not resource.has_resource_move() or bool(resource.to_terraform().get("resource"))
+    return not has_move(resource) or bool(resource.to_terraform().get("resource"))
 
 
 def _guard(depends_on: list[str], *, is_protected: bool, **arguments: Any) -> dict[str, Any]:
