@@ -51,7 +51,7 @@ def test_own_alarms_replace_the_default_ones(build: Build) -> None:
 
     stack = build(add)
     alarms = stack.resources("cloudwatch_metric_alarm").values()
-    assert len({each["alarm_name"] for each in alarms if each["alarm_actions"]}) == len(alarms) == 5
+    assert len({each["alarm_name"] for each in alarms if each["alarm_actions"]}) == len(alarms) == 6
     assert not stack.resources("efs_file_system")
 
 
