@@ -69,6 +69,16 @@ def test_a_starting_worker_stops_as_soon_as_a_partition_begins(cluster):
     assert cluster.run(2, until=lambda: worker.stops)
 
 
+def test_a_worker_that_starts_too_slowly_does_not_escape_these_checks(cluster):
+    form(cluster)
+    worker = cluster.add("worker")
+    worker.responses = {"/health/live": None}
+    assert cluster.run(5, until=lambda: worker.starts)
+    for node in cluster.nodes.values():
+        node.wakes_at += 180
+    assert cluster.run(185, until=lambda: worker.stops)
+
+
 @pytest.mark.parametrize(("role", "is_admitted"), [("WORKER", True), ("CORE", False)])
 def test_a_worker_that_keeps_its_vote_stops_without_having_served(cluster, role, is_admitted):
     form(cluster)
@@ -80,7 +90,7 @@ def test_a_worker_that_keeps_its_vote_stops_without_having_served(cluster, role,
     assert bool(worker.stops) != is_admitted
 
 
-@pytest.mark.parametrize("stuck", CORE[:2])
+@pytest.mark.parametrize("stuck", [pytest.param("node-1", marks=pytest.mark.weekly), "node-2"])
 def test_every_node_of_a_new_cluster_without_a_leader_gets_its_restart(cluster, stuck):
     nodes = list(map(cluster.add, CORE))
     cluster.update_views = lambda: cluster.connect_all(
@@ -131,7 +141,9 @@ def test_a_node_with_a_dead_connection_to_the_leader_makes_no_voter_restart(clus
     assert [node.stops for node in nodes] == [0, 1, 0]
 
 
-@pytest.mark.parametrize("state", ["LOADING", None], ids=["stuck", "never assigned"])
+@pytest.mark.parametrize(
+    "state", ["LOADING", pytest.param(None, marks=pytest.mark.weekly)], ids=["stuck", "never assigned"]
+)
 def test_two_nodes_that_return_without_an_instance_restart_one_at_a_time(cluster, state):
     survivor, *returned = nodes = list(map(cluster.add, CORE))
 

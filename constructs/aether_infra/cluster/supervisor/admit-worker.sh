@@ -28,7 +28,7 @@ wait_for_agreement() {
 is_demoted() {
     has_line "$(get 127.0.0.1 "$API_ROLES" | json_fields nodes nodeId role)" "$NODE_ID WORKER"
 }
-# A node that never responds, or has an unknown API, is left to `decide`.
+# A node with an unknown API is left to `decide`.
 await_demotion() {
     voting_since=''
     until is_demoted; do
@@ -41,7 +41,7 @@ await_demotion() {
         elif is_live 127.0.0.1; then
             voting_since=$(now)
         elif [ "$(seconds_since "$started_at")" -ge "$START_SECONDS" ]; then
-            return
+            restart 'it does not respond'
         fi
         pause 1
     done
