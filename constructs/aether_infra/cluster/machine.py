@@ -229,14 +229,12 @@ def update_script(cluster: AetherCluster, cloud_config: str, guard: Mapping[str,
     `cloud_config` is the VM's new user data, gzipped and base64-encoded. For `guard`, see `update_guard.py`.
     """
     script = strip_python_comments(read_script("update_machine.py"))
-    arguments = [repr(cloud_config), repr(cluster.joined_command)]
-    if guard:  # otherwise its code would only take room from the settings
-        rule = "from aether_infra.cluster.quorum import blocking_nodes"
-        script += strip_python_comments(
-            read_script("update_guard.py").replace(rule, read_script("quorum.py"))
-        )
-        arguments.append(f"lambda: must_wait({guard!r})")
-    return f"python3 - <<'END'\n{script}update({', '.join(arguments)})\nEND\n"
+    arguments = f"{cloud_config!r}, {cluster.joined_command!r}"
+    if not guard:  # in an SSM document, the code shares its room with the settings
+        return f"python3 - <<END\n{compress_word(script)}\nupdate({arguments})\nEND\n"
+    rule = "from aether_infra.cluster.quorum import blocking_nodes"
+    script += strip_python_comments(read_script("update_guard.py").replace(rule, read_script("quorum.py")))
+    return f"python3 - <<'END'\n{script}update({arguments}, lambda: must_wait({guard!r}))\nEND\n"
 
 
 def quorum_check_command() -> list[str]:
