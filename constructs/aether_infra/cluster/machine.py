@@ -229,12 +229,14 @@ def update_script(cluster: AetherCluster, cloud_config: str, guard: Mapping[str,
     `cloud_config` is the VM's new user data, gzipped and base64-encoded. For `guard`, see `update_guard.py`.
     """
     script = strip_python_comments(read_script("update_machine.py"))
-    arguments = f"{cloud_config!r}, {cluster.joined_command!r}"
+    joined = cluster.joined_command
     if not guard:  # in an SSM document, the code shares its room with the settings
-        return f"python3 - <<END\n{compress_word(script)}\nupdate({arguments})\nEND\n"
+        program = f"{compress_word(script)}\nupdate('$config', {joined!r})"
+        return f"config='{cloud_config}'\npython3 - <<END\n{program}\nEND\n"
     rule = "from aether_infra.cluster.quorum import blocking_nodes"
     script += strip_python_comments(read_script("update_guard.py").replace(rule, read_script("quorum.py")))
-    return f"python3 - <<'END'\n{script}update({arguments}, lambda: must_wait({guard!r}))\nEND\n"
+    call = f"update({cloud_config!r}, {joined!r}, lambda: must_wait({guard!r}))"
+    return f"python3 - <<'END'\n{script}{call}\nEND\n"
 
 
 def quorum_check_command() -> list[str]:
