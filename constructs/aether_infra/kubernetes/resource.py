@@ -19,6 +19,7 @@ from cdktf import (
 )
 from constructs import Construct
 
+from aether_infra.terraform.arguments import find_references, reject
 from aether_infra.terraform.strings import TOKEN
 from aether_infra.terraform.unknown_maps import map_argument
 from aether_infra.toolkit.selection import uses_terrain
@@ -146,6 +147,7 @@ class KubernetesResource(_PlainArguments, TerraformResource):
 
     def digest(self, *texts: str, without: Sequence[str] = ()) -> str:
         """Return a hash of this ConfigMap's data, excluding the keys in `without`, and of the strings in `texts`."""
+        reject(find_references(without=without))
         # Split at the tokens, because cdktf warns about one that is embedded in a function argument.
         parts = [part for text in texts for part in TOKEN.split(text)]
         data: Any = self.get_any_map_attribute("data")

@@ -135,7 +135,9 @@ class StatefulSet(KubernetesResource):
 def _shorten(value: Any) -> Any:
     """A template without its revision, and with a hash in place of each long string."""
     if isinstance(value, dict):
-        return {name: _shorten(each) for name, each in value.items() if name != REVISION_ANNOTATION}
+        # The text of a dynamic block contains addresses, so moving the cluster in code would restart it.
+        skipped = "content" if "for_each" in value else REVISION_ANNOTATION
+        return {name: _shorten(each) for name, each in value.items() if name != skipped}
     if isinstance(value, list):
         return [_shorten(each) for each in value]
     if isinstance(value, str) and len(value) > MAX_LITERAL_LENGTH and not contains_token(value):
