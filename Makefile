@@ -46,7 +46,7 @@ test-all: setup environments ## run all tests, including the slow and integratio
 
 .PHONY: test-boot
 test-boot: setup .environments/guest/installed ## boot the user data of every VM type; needs root on Debian or Ubuntu
-	$(pytest) -m "not weekly" $(if $(AETHER_NODE_JAR),,-n 6) tests/integration/vm/test_boot*.py $(ARGS)
+	$(pytest) -m "not weekly" $(if $(AETHER_NODE_JAR),,-n 6) tests/integration/vm/test_boot*.py tests/integration/image $(ARGS)
 
 .PHONY: test-previous
 test-previous: setup ## run the previous release's apps, documented programs and API tests against this version

@@ -8,6 +8,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import sys
 import tomllib
@@ -47,6 +48,8 @@ def combine_trees(version: str, directory: Path) -> None:
     """Create the tree of a release, but with the package of this version."""
     extract_release(version, directory, ".", ":!constructs")
     (directory / "constructs").symlink_to(ROOT / "constructs")
+    for helper in RELEASES["previous"]["current_helpers"]:
+        shutil.copy(ROOT / helper, directory / helper)
     for path in [*directory.glob("tests/**/*.py"), *directory.glob("tools/*.py")]:
         text = path.read_text("utf-8")
         for old, new in RELEASES["previous"]["moved"].items():
