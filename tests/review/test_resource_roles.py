@@ -13,7 +13,7 @@ from edits import DIRECTORY
 from aether_infra import aws
 from aether_infra.cluster.markers import ROLES_OUTPUT
 from aether_infra.cluster.resource_types import core_node_types, find_role
-from aether_infra.compat.unrecorded_roles import infer_role
+from aether_infra.review.compat_unrecorded_roles import infer_role
 from aether_infra.review.losses import review_plan
 from aether_infra.review.plan import parse_plan
 from aether_infra.review.stack import Stack

@@ -17,10 +17,10 @@ from cattrs import BaseValidationError, structure
 
 from aether_infra.cluster.markers import MANAGEMENT, MANAGER, ROLES_OUTPUT
 from aether_infra.cluster.resource_types import provider_arguments
-from aether_infra.compat.unrecorded_roles import infer_role
 from aether_infra.config.problems import walk
 from aether_infra.config.summary import SUMMARY_OUTPUT, Summary
 from aether_infra.errors import ConfigError, Problem
+from aether_infra.review.compat_unrecorded_roles import infer_role
 from aether_infra.review.documents import Block
 
 UNKNOWN: Final = "(known after apply)"

@@ -7,7 +7,6 @@ from typing import Final
 
 from attrs import frozen
 
-from aether_infra.compat.unrecorded_summary import recover_summary
 from aether_infra.config.summary import (
     HEAP,
     HIDDEN,
@@ -21,6 +20,7 @@ from aether_infra.config.summary import (
     Summary,
     hide,
 )
+from aether_infra.review.compat_unrecorded_summary import recover_summary
 from aether_infra.review.edit import Edit, name_outcome, show, show_outcome
 from aether_infra.review.finding import Finding, note
 from aether_infra.review.plan import Plan, ResourceChange

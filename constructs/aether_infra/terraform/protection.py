@@ -18,8 +18,12 @@ from attrs import frozen
 from cdktf import TerraformElement, TerraformResource, TerraformStack
 from constructs import Construct
 
-from aether_infra.compat.separate_protections import keep_orphans, release_separate, separate_protection
 from aether_infra.terraform.builtin import resource_address
+from aether_infra.terraform.compat_separate_protections import (
+    keep_orphans,
+    release_separate,
+    separate_protection,
+)
 from aether_infra.terraform.destroy_guard import guard_protected_stack, guard_unprotected_stack
 from aether_infra.terraform.moves import former_addresses
 from aether_infra.terraform.tree import add_validation, once_per_construct, stack_of
