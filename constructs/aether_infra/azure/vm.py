@@ -7,7 +7,7 @@ from functools import cached_property
 from typing import Any, Final, Unpack
 
 from attrs import evolve
-from cdktf import Fn, TerraformResourceLifecycle, Token
+from cdktf import TerraformResourceLifecycle, Token
 from cdktf_cdktf_provider_azurerm.availability_set import AvailabilitySet
 from cdktf_cdktf_provider_azurerm.linux_virtual_machine_scale_set import LinuxVirtualMachineScaleSet
 from cdktf_cdktf_provider_azurerm.network_interface_backend_address_pool_association import (
@@ -53,7 +53,7 @@ from aether_infra.terraform.override import OUTAGE_OVERRIDE, allows_destructive
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.roles import assign_role
 from aether_infra.terraform.signature import validated
-from aether_infra.terraform.strings import escape_template, to_token
+from aether_infra.terraform.strings import escape_template, to_expression, to_token
 from aether_infra.terraform.user_data import check_size, displaced_supervisor
 from aether_infra.terraform.vm_cluster import (
     CoreNode,
@@ -412,8 +412,8 @@ class VmCluster(AzureCluster, VmClusterConstruct[VirtualMachine, LinuxVirtualMac
         hardware = [
             FinalArguments(each, "hardware", each, _select_hardware) for each in (vm.machine, vm.disk)
         ]
-        values = to_token(f"jsonencode([{', '.join(each.reference for each in hardware)}])")
-        revision = Fn.sha256(Fn.join(" ", [self._core_user_data, values]))
+        values = [to_expression(self._core_user_data), *(each.reference for each in hardware)]
+        revision = to_token(f"sha256(jsonencode([{', '.join(values)}]))")
         self._updates[node.id] = self._add_update(
             vm, vm, [vm.attachment, *after], revision=revision, guard=self._guard
         )
