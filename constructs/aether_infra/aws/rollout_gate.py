@@ -300,10 +300,9 @@ class Gate:
 
     def read_cluster_size(self, deployment: Any) -> int:
         """The number of core nodes that a deployment's node expects."""
-        found = self.ecs.describe_task_definition(taskDefinition=deployment["taskDefinition"])[
-            "taskDefinition"
-        ]
-        (node,) = (each for each in found["containerDefinitions"] if each["name"] == "aether")
+        found = self.ecs.describe_task_definition(taskDefinition=deployment["taskDefinition"])
+        containers = found["taskDefinition"]["containerDefinitions"]
+        (node,) = (each for each in containers if each["name"] == "aether")
         return next(int(each["value"]) for each in node["environment"] if each["name"] == "CORE_MAX")
 
     def find_services(self, names: list[str]) -> dict[str, Any]:
