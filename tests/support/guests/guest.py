@@ -9,7 +9,6 @@ import shlex
 import shutil
 import subprocess
 import sys
-import time
 import uuid
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -105,7 +104,8 @@ class Guest:
         self.process.stdin.write(b"\n")
         wait_for(lambda: off.exists() or self._find_systemd(), "systemd")
         assert not off.exists(), self._read_console()
-        self.wait_until("true")
+        bus = Path(f"/proc/{self._find_systemd()}/root/run/dbus/system_bus_socket")
+        wait_for(lambda: bus.exists() and self.attempt("true").returncode == 0, "the system bus")
 
     def shut_down(self) -> None:
         """Power off gracefully."""
@@ -147,12 +147,13 @@ class Guest:
 
     def wait_until(self, script: str) -> str:
         """Repeat a script until it succeeds, and return its output."""
-        deadline = time.monotonic() + 3 * TIMEOUT_SECONDS
-        while time.monotonic() < deadline:
-            if (done := self.attempt(script)).returncode == 0:
-                return done.stdout
-            time.sleep(2)
-        return self.run(script)
+        seconds = 3 * TIMEOUT_SECONDS
+        once = shlex.join(["sh", "-ec", script])
+        loop = f'until output=$({once} 2>/dev/null); do sleep 2; done; printf %s "$output"'
+        done = self.attempt(
+            shlex.join(["timeout", str(seconds), "sh", "-c", loop]), seconds + TIMEOUT_SECONDS
+        )
+        return self.run(script) if done.returncode else done.stdout
 
     def read_journal(self) -> str:
         """The journal of our service and its container, in all boots."""

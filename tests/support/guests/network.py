@@ -40,6 +40,7 @@ class Network:
         self._cleanup = cleanup
         self._count = 0
         self._registry = self._start_registry()
+        _configure(self._registry, "link set lo up")
         _configure(self._registry, "link add switch up type bridge", f"address add {SUBNET}.1/24 dev switch")
         names = ",".join(f"DNS:{host}" for host in vm_services.HTTPS_HOSTS)
         options = "-x509 -newkey rsa:2048 -nodes -subj /CN=cloud -keyout key.pem -out certificate.pem -addext"

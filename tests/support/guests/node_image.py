@@ -14,6 +14,8 @@ from guests.guest import IMAGES
 from guests.network import Network
 
 NODE_JAR = os.environ.get("AETHER_NODE_JAR")
+FRUGAL_JAVA = "-XX:TieredStopAtLevel=1 -XX:-UseZGC -XX:+UseSerialGC"
+"""Several guests share the host's CPUs."""
 FAKE_JAVA = """\
 #!/usr/bin/python3
 import ctypes, glob, runpy, shutil, sys, tempfile
@@ -47,7 +49,7 @@ def push_node_image(network: Network, image: str = "aether/node:1") -> None:
         else:
             _add(archive, "opt/java/bin/java", FAKE_JAVA)
     settings = {
-        "Env": ["PATH=/opt/java/bin:/usr/bin", "JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1"],
+        "Env": ["PATH=/opt/java/bin:/usr/bin", f"_JAVA_OPTIONS={FRUGAL_JAVA}"],
         "Labels": {"name": image},
         "User": "aether",
         "WorkingDir": "/app",

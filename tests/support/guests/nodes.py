@@ -89,7 +89,7 @@ class VmNode:
             "journalctl --invocation=-1 --unit aether | grep -E 'node cannot start|OCI runtime' && exit\n"
             + HAS_JOINED
         )
-        assert not cause
+        assert not cause, cause
 
     def engine(self, arguments: str) -> str:
         """Run Docker or Podman."""
