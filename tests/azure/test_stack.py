@@ -182,10 +182,16 @@ def test_core_nodes_are_updated_one_at_a_time(synthesize: Synthesize) -> None:
 def test_azure_stops_one_core_node_at_a_time_to_change_its_disks(synthesize: Synthesize, change: str) -> None:
     commands = []
     for config in (VM, f"{VM}{change}\n"):
-        stack = synthesize(config)["azure"]["resource"]
+        document = synthesize(config)["azure"]
+        stack = document["resource"]
         commands.append(
             {
-                each["input"]["revision"]
+                str(
+                    [
+                        document["locals"][local]
+                        for local in re.findall(r"local\.([\w-]+)", each["input"]["revision"])
+                    ]
+                )
                 for name, each in stack["terraform_data"].items()
                 if "_settings_" in name and "second-round" not in name
             }

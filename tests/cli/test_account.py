@@ -78,7 +78,7 @@ AZURE = '[cloud.azure]\nsubscription_id = "00000000-0000-0000-0000-000000000001"
 ORACLE = '[cloud.oracle]\ncompartment_id = "ocid1.compartment.oc1..a"\ntenancy_id = "ocid1.tenancy.oc1..a"\n'
 CASES = {
     'cloud.domain = "shop.eu.example.com"\n[cloud.aws]\nmax_nodes = 3': [],
-    'cloud.domain = "myexample.com"\n[cloud.aws]': [
+    'cloud.domain = "myexample.com"\n[cloud.aws]\nmax_nodes = 10': [
         "MISSING  public DNS zone for myexample.com",
         "warning  quota of 6 Fargate vCPUs",
     ],
@@ -109,7 +109,7 @@ CASES = {
         "MISSING  quota of 5 on-demand vCPUs",
         "warning  Kubernetes 1.34",
     ],
-    "[cloud.kubernetes]": ["MISSING  storage class", "warning  metrics server"],
+    "[cloud.kubernetes]\nmax_nodes = 10": ["MISSING  storage class", "warning  metrics server"],
     'kubernetes.storage_class = "fast"\n[cloud.kubernetes]\nmax_nodes = 3': [],
     ORACLE: ["MISSING  quota of 6 OCPUs (standard-e5-core-count)"],
     f'{ORACLE}region = "us-ashburn-1"': ["MISSING  region us-ashburn-1"],
