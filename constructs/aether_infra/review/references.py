@@ -16,6 +16,8 @@ REFERENCE: Final = re.compile(
     r"""\.(?P<path>[A-Za-z_][\w-]*(?:\[(?:\d+|"[^"]*")]|\.[\w-]+)*)"""
 )
 WHOLE_REFERENCE: Final = re.compile(rf"\$\{{{REFERENCE.pattern}\}}")
+HASHED_REFERENCE: Final = re.compile(rf"\$\{{sha256\(jsonencode\({REFERENCE.pattern}\)\)\}}")
+"""A hash changes exactly when its value does, so the value stands for it."""
 WHOLE_DATA_SOURCE: Final = re.compile(r"(data\.[a-z0-9]+_\w+)\.[\w-]+(?![\w.-])")
 """A data source without an attribute, as with `count`. Its name, which a move changes, does not affect its result."""
 VARIABLE: Final = re.compile(r"(?<!\$)\$\{(?P<reference>var\.(?P<name>[\w-]+))}")
@@ -54,7 +56,7 @@ def resolve(value: Any, look_up: LookUp) -> Any:
 
 def _resolve_template(text: str, look_up: LookUp) -> Any:
     text = OPTIONAL.sub(lambda match: _look_up_optional(match, look_up), text)
-    if whole := WHOLE_REFERENCE.fullmatch(text):
+    if whole := WHOLE_REFERENCE.fullmatch(text) or HASHED_REFERENCE.fullmatch(text):
         return look_up(_parse(whole))
     if CONDITION.fullmatch(text):
         return _choose(text[2:-1], lambda operand: resolve(f"${{{operand}}}", look_up))
