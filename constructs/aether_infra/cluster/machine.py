@@ -257,7 +257,7 @@ def _log_options(machine: Machine) -> str:
 
 
 def _container_script(machine: Machine) -> str:
-    """The command that starts the container."""
+    """The command that starts the container. While `docker run` waits for its logging driver, it ignores SIGTERM."""
     variables = join(f"--env={name}" for name in sorted(machine.environment))
     executable, *arguments = machine.command or ("",)
     entry_point = f"--entrypoint {quote(executable)} " if executable else ""
@@ -272,7 +272,7 @@ def _container_script(machine: Machine) -> str:
         "start_container() (\n"
         f"{_VARIABLE_ARGUMENTS.format(options=variables)}"
         f"{_EXPORT_VARIABLES if PRINT_VARIABLE in machine.secrets_script else ''}"
-        f'    timeout 90 "$ENGINE" run "$@" {join(options)} {entry_point}"$IMAGE" {" ".join(words)}\n'
+        f'    timeout -s KILL 90 "$ENGINE" run "$@" {join(options)} {entry_point}"$IMAGE" {" ".join(words)}\n'
         ")\n"
     )
 

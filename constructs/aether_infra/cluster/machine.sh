@@ -163,7 +163,8 @@ remove_container() {
 
 create_container() {
     # Even in non-blocking mode, Google's driver starts no container without a response from its service.
-    if grep -qsE 'logging driver|status 124' "$RUN/error"; then
+    # 137 is the timeout of `start_container`.
+    if grep -qsE 'logging driver|status 137' "$RUN/error"; then
         log_host "cannot reach the log service, so the container logs to the journal"
         LOG_OPTIONS=--log-driver=journald
     fi
