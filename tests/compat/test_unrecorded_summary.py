@@ -28,16 +28,22 @@ def list_edits(old: dict[str, Any], new: dict[str, Any]) -> list[str]:
     return [str(edit) for plan in plans for each in compare_summaries(plan) for edit in each.list_edits()]
 
 
+def list_new_defaults(name: str) -> list[str]:
+    """What has changed for an example since 0.7.0."""
+    seconds = 245 if name.startswith("azure") else 65
+    return [f"setting app-http.forward_timeout: (none) → {seconds}s"]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("name", COMPUTE_TYPES)
 def test_an_upgrade_reports_only_what_differs(name: str, synthesize: Any) -> None:
     """Up to 0.6.0, the settings were in the user data on EC2, and that of Droplets was not compressed."""
     older, newer = (read_releases()[version][name] for version in ("0.6.0", "0.7.0"))
-    assert list_edits(newer["stacks"], synthesize(newer["config"])) == []
-    for stacks in (newer["stacks"], synthesize(older["config"])):
+    assert list_edits(newer["stacks"], synthesize(newer["config"])) == list_new_defaults(name)
+    for stacks, expected in ((newer["stacks"], []), (synthesize(older["config"]), list_new_defaults(name))):
         edits = list_edits(older["stacks"], stacks)
         assert "JVM option -XX:-UseBASE64Intrinsics: added" in edits
-        assert [each for each in edits if not each.startswith("JVM option")] == []
+        assert [each for each in edits if not each.startswith("JVM option")] == expected
 
 
 @pytest.mark.slow
@@ -45,7 +51,10 @@ def test_an_upgrade_reports_only_what_differs(name: str, synthesize: Any) -> Non
 def test_a_change_that_comes_with_an_upgrade_is_named(name: str, synthesize: Any) -> None:
     released = read_releases()["0.7.0"][name]
     config = released["config"] + "\n[backup]\nenabled = false\n"
-    assert list_edits(released["stacks"], synthesize(config)) == ["setting backup.enabled: (none) → false"]
+    assert list_edits(released["stacks"], synthesize(config)) == [
+        *list_new_defaults(name),
+        "setting backup.enabled: (none) → false",
+    ]
 
 
 @pytest.mark.slow

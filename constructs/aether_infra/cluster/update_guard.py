@@ -11,6 +11,7 @@ from aether_infra.cluster.quorum import blocking_nodes
 
 PEER_CHECKS = 12
 """How often to check the core nodes. One that has just restarted may need a moment."""
+CHECK_FAILED = "the check on this VM has failed"
 
 
 def must_wait(guard: dict[str, Any]) -> bool:
@@ -27,8 +28,10 @@ def must_wait(guard: dict[str, Any]) -> bool:
         if not problem:
             return False
         time.sleep(5)
-    if "error" in guard:
-        sys.exit(f"This node was not restarted, because {problem}. {guard['error']}")
+    # If this node is down, the others wait for its update, so a failed check must not skip that.
+    if "error" in guard or problem.startswith(CHECK_FAILED):
+        advice = guard.get("error", "Fix the cause, and apply again.")
+        sys.exit(f"This node was not restarted, because {problem}. {advice}")
     print(f"This node is updated later, because {problem}")
     return True
 
@@ -37,7 +40,7 @@ def find_problem(guard: dict[str, Any]) -> str:
     """Why this node may not stop; empty if it may."""
     check = subprocess.run(guard["command"], check=False, capture_output=True, text=True)
     if check.returncode:
-        return f"the check on this VM has failed ({check.stderr.strip() or 'Docker does not respond'})"
+        return f"{CHECK_FAILED} ({check.stderr.strip() or 'Docker does not respond'})"
     observed = map(str.split, check.stdout.splitlines())
     states = {node: state for node, state in observed if node in ["self", *guard["node_ids"]]}
     blocking = blocking_nodes("self", states)

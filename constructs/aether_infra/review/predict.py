@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property
 from typing import Any, Final
 
 from attrs import define, evolve, field
 
-from aether_infra.cluster.resource_types import refers_to_default_tags
+from aether_infra.cluster.resource_types import provider_arguments, refers_to_default_tags
 from aether_infra.config.summary import hide
 from aether_infra.review.plan import (
     UNKNOWN,
@@ -105,6 +105,7 @@ class Prediction:
         differences = list(facts.compare(before, after))
         causes = list(filter(facts.forces_replacement, differences))
         is_triggered = any(map(self._triggers, lifecycle.replace_triggered_by))
+        causes += self._find_replacing_tags(_type_of(address), before, after)
         if causes or is_triggered:
             return self._predict_replacement(address, before, arguments, causes, is_triggered=is_triggered)
         actions = ("update",) if differences else ("no-op",)
@@ -116,6 +117,17 @@ class Prediction:
             ignored={name: arguments.get(name) for name in _top_level_names(facts.compare(after, arguments))},
             kept=facts.computed & {*find_removed(before, after)},
         )
+
+    def _find_replacing_tags(
+        self, type_: str, before: dict[str, Any], after: dict[str, Any]
+    ) -> Iterator[ArgumentChange]:
+        """Yield the change to a resource's own and default tags, if its provider cannot update them."""
+        for arguments in provider_arguments("replaced_by_tags").values():
+            if name := arguments.get(type_):
+                old = [self.old.default_tags, before.get(name)]
+                new = [self.new.default_tags, after.get(name)]
+                if old != new:
+                    yield ArgumentChange(name, old, new)
 
     def _predict_replacement(
         self,

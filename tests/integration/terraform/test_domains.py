@@ -51,7 +51,7 @@ def test_the_most_specific_parent_zone_is_selected(
         (name,) = (each["name"] for each in stack["data"]["digitalocean_domain"].values())
         every = {"domains": [{"name": zone} for zone in zones]}
     values = {
-        f"local.{local}": f"({value[2:-1]})" if value.startswith("${") else json.dumps(value)
+        f"local.{local}": f"({value[2:-1]})" if str(value).startswith("${") else json.dumps(value)
         for local, value in stack["locals"].items()
     }
     while "local." in name:  # locals can reference each other

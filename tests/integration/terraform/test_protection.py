@@ -134,7 +134,9 @@ def test_a_state_of_version_0_1_0_stays_protected(deploy: Plan) -> None:
         DataResource(node, "protection", triggers_replace={"id": f"${{{node.fqn}.id}}"}, lifecycle=lifecycle)
 
     deploy(old)
-    assert "Plan: 0 to add, 0 to change, 0 to destroy" in deploy(nodes("node"), "plan")
+    plan = deploy(nodes("node"), "plan")
+    assert "Plan: 1 to add, 0 to change, 0 to destroy" in plan
+    assert "terraform_data.aether-destroy-guard will be created" in plan
     assert rejects(deploy, nodes("node", zone="b"))
     assert rejects(deploy, both(old, nodes("other"))) is False
 

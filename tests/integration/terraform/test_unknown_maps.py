@@ -154,7 +154,7 @@ def test_a_vm_prints_the_entries_into_its_environment_file(tmp_path: Path) -> No
     [script] = [each["content"] for each in files if each["path"].endswith("/secrets.sh")]
     loops = script[script.index("print_variable() {") :]
     printed = subprocess.run(
-        ["sh", "-euc", f'secret() {{ echo "value of $1"; }}\n{loops}'],
+        ["sh", "-euc", f'secret() {{ printf %s "value of $1"; }}\n{loops}'],
         capture_output=True,
         text=True,
         check=True,
@@ -173,7 +173,8 @@ def test_azure_identities_get_one_role_per_secret(tmp_path: Path) -> None:
     url = "https://shop.vault.azure.net/secrets/db"
     secrets = {"A": url, "B": f"{url}/0123", "C": "kubernetes:database/password"}
     lookup = only(document, "azurerm_resources", "of-map", "data")
-    assert evaluate(tmp_path, document, lookup["for_each"], secrets=secrets) == [url]
+    (local,) = set(re.findall(r"local\.([\w-]+)", lookup["for_each"]))
+    assert evaluate(tmp_path, document, document["locals"][local]["value"], secrets=secrets) == [url]
 
 
 @pytest.mark.parametrize(
