@@ -48,7 +48,9 @@ class Writer:
 
     def _lines(self, path: tuple[str, ...], arguments: Mapping[str, Any]) -> Iterator[str]:
         for name, value in arguments.items():
-            if name != "//":
+            # Our Kubernetes resources have no schema, so an empty list may be one of blocks, which HCL cannot write.
+            is_omitted = value == [] and path[1].startswith("kubernetes_")
+            if name != "//" and not is_omitted:
                 yield from self._argument(path, name, value)
 
     def _argument(self, path: tuple[str, ...], name: str, value: Any) -> Iterator[str]:
@@ -71,8 +73,9 @@ class Writer:
         if name == "provisioner" and not path[2:]:
             provisioners = (pair for each in _list_blocks(value) for pair in each.items())
             return [self.block(f'provisioner "{type_}"', (*path, name), each) for type_, each in provisioners]
-        if name == "dynamic" and isinstance(value, Mapping):
-            return [self._dynamic_block(path, label, each) for label, each in value.items()]
+        if name == "dynamic":
+            blocks = (pair for each in _list_blocks(value) for pair in each.items())
+            return [self._dynamic_block(path, label, each) for label, each in blocks]
         return []
 
     def _dynamic_block(self, path: tuple[str, ...], label: str, block: Mapping[str, Any]) -> str:

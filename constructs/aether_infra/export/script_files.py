@@ -39,7 +39,6 @@ class ScriptFiles:
     def _sources(self) -> dict[str, str]:
         """The file name of each of this package's scripts, by its text with and without comments."""
         names = {path.read_text("utf-8"): path.name for path in PACKAGE.rglob("*.sh")}
-        names[JOIN_SCRIPT] = (
-            "start-node.sh"  # the only part of the supervisor that minifying leaves unchanged
-        )
+        # Minifying changes most lines of the supervisor, but not those that join the keys.
+        names["\n".join(JOIN_SCRIPT.splitlines()[-3:])] = "start-node.sh"
         return names | {strip_comments(text): name for text, name in names.items()}

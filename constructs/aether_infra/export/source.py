@@ -98,7 +98,10 @@ def _find_blocks(path: tuple[str, ...], arguments: Any) -> Iterator[tuple[str, .
     """Yield the paths of the nested blocks in cdktf's HCL representation of some arguments."""
     for name, argument in arguments.items() if isinstance(arguments, Mapping) else ():
         if isinstance(argument, Mapping) and (argument.get("isBlock") or argument.get("is_block")):
-            yield (*path, name)
+            # The content of a dynamic block has the same nested blocks as a static one.
+            is_content = name == "content" and path[-2] == "dynamic"
+            inner = (*path[:-2], path[-1]) if is_content else (*path, name)
+            yield inner
             value = argument.get("value")
             for item in value if isinstance(value, list) else [value]:
-                yield from _find_blocks((*path, name), item)
+                yield from _find_blocks(inner, item)

@@ -14,7 +14,7 @@ from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.names import contains_token
 from aether_infra.kubernetes.names import HEADLESS_SERVICE, REVISION_ANNOTATION, STATEFUL_SET, node_labels
 from aether_infra.kubernetes.pod import FOREIGN_ANNOTATIONS
-from aether_infra.kubernetes.resource import KubernetesResource
+from aether_infra.kubernetes.resource import KubernetesResource, merge_unknown_maps
 from aether_infra.terraform.final_arguments import FinalArguments
 
 ROLLOUT_MINUTES: Final = 10
@@ -125,8 +125,13 @@ class StatefulSet(KubernetesResource):
         return FinalArguments(self, "final", self, self._describe).reference
 
     def _describe(self, block: dict[str, Any]) -> dict[str, Any]:
+        template = _shorten(block["spec"]["template"])
+        if isinstance(template["metadata"].get("annotations"), str):
+            # Annotations that are unknown until apply have become one expression, which includes the revision.
+            annotations = self.arguments["spec"]["template"]["metadata"]["annotations"]
+            template["metadata"]["annotations"] = merge_unknown_maps(_shorten(annotations))
         return {
-            "template": _shorten(block["spec"]["template"]),
+            "template": template,
             "is_gated": not self._has_own_strategy,
             "waits": block.get("wait_for_rollout") is not False,
         }

@@ -341,8 +341,10 @@ def _may_be_equal(difference: ArgumentChange) -> bool:
     values = (difference.old, difference.new)
     sources = find_addresses(difference.old) ^ find_addresses(difference.new)
     are_searched = all(re.search(r"\[for .* if contains\(data\.", f"{each}") for each in values)
+    # A lookup without arguments finds the provider's default, which the other one may have named.
+    uses_default = len({" of {}" in f"{each}" for each in values}) > 1
     return (
-        bool(sources or are_searched)
+        bool(sources or are_searched or uses_default)
         and all(each.startswith("data.") for each in sources)
         and UNKNOWN not in f"{difference.new}"
     )

@@ -136,7 +136,7 @@ def test_a_state_of_version_0_1_0_stays_protected(deploy: Plan) -> None:
     deploy(old)
     plan = deploy(nodes("node"), "plan")
     assert "Plan: 1 to add, 0 to change, 0 to destroy" in plan
-    assert "terraform_data.aether-destroy-guard will be created" in plan
+    assert '+ resource "terraform_data" "aether-destroy-guard"' in plan
     assert rejects(deploy, nodes("node", zone="b"))
     assert rejects(deploy, both(old, nodes("other"))) is False
 

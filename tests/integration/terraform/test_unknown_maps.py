@@ -174,7 +174,7 @@ def test_azure_identities_get_one_role_per_secret(tmp_path: Path) -> None:
     secrets = {"A": url, "B": f"{url}/0123", "C": "kubernetes:database/password"}
     lookup = only(document, "azurerm_resources", "of-map", "data")
     (local,) = set(re.findall(r"local\.([\w-]+)", lookup["for_each"]))
-    assert evaluate(tmp_path, document, document["locals"][local]["value"], secrets=secrets) == [url]
+    assert evaluate(tmp_path, document, document["locals"][local], secrets=secrets) == [url]
 
 
 @pytest.mark.parametrize(

@@ -31,6 +31,12 @@ DROPPED = "aws_ecr_lifecycle_policy"
 """Removed on purpose: it deleted images that nodes could still be running."""
 STORAGE_CLASS = "kubernetes_storage_class_v1"
 """Its parameters are immutable, but replacing it does not affect existing volumes."""
+WORKER_POLICIES = (
+    "kubernetes_horizontal_pod_autoscaler_v2.aether_autoscaler_",
+    "kubernetes_pod_disruption_budget_v1.aether_worker-disruption-budget_",
+    "oci_autoscaling_auto_scaling_configuration.nodes_scaling_",
+)
+"""Since 0.9.0, a file without worker settings has no workers, and busy core nodes add none."""
 RELEASED, OLDER = VERSIONS["0.1.0"], VERSIONS["7788614"]
 RELEASES = [version for version in VERSIONS if version != "7788614"]
 IN_CI = {"0.1.0", *[version for version in RELEASES if version != __version__][-2:]}
@@ -58,6 +64,7 @@ def test_an_upgrade_loses_nothing(version: str, example: str) -> None:
     assert not [each for each in cost.findings if each.is_destructive]
     # The negative-TTL function had no state, and worked around a bug that AWS has fixed.
     changed = [each for each in cost.changed if "negative-ttl" not in each.address]
+    changed = [each for each in changed if not each.address.startswith(WORKER_POLICIES)]
     deleted = {each.type for each in changed if each.deletes and each.is_certain}
     assert deleted <= {*REVISIONS.split(), DROPPED, STORAGE_CLASS}
 
