@@ -150,6 +150,7 @@ def write_scan_copy(directory: Path, *, without: str) -> None:
     """Copy a stack to `scan/stack.tf.json` for security scanners, except for the resources named `without`.
 
     checkov 3.3 cannot parse `moved` blocks or `required_version` in JSON: it skips the whole file and exits with 0.
+    It also skips a resource that has a dynamic block in a container. Ours hold only environment variables.
     Terraform does not read the copy, because it ignores subdirectories.
     """
     stack = read_stack(directory)
@@ -157,6 +158,11 @@ def write_scan_copy(directory: Path, *, without: str) -> None:
     stack.get("terraform", {}).pop("required_version", None)
     for resources in stack.get("resource", {}).values():
         resources.pop(without, None)
+        for resource in resources.values():
+            match resource:
+                case {"spec": {"template": {"spec": {"container": list(containers)}}}}:
+                    for container in containers:
+                        container.pop("dynamic", None)
     (directory / "scan").mkdir()
     (directory / "scan/stack.tf.json").write_text(json.dumps(stack, indent=2), "utf-8")
 

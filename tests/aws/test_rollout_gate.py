@@ -88,6 +88,7 @@ def test_a_node_that_stays_down_stops_the_rollout_before_the_first_one() -> None
     ecs = Ecs(5)
     ecs.form()
     definition = ecs.update("node-3", joins_after=10**6)
+    ecs.delay = lambda: 10**6  # A replacement does not join either.
     event = {"task_definitions": {"node-3": definition}, "how_to_override": "Or override."}
     with pytest.raises(RolloutError, match=r"because node-3 has not rejoined.* apply again. Or override."):
         ecs.wait_before_rollout(**event)

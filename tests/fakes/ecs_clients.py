@@ -112,9 +112,7 @@ class Ecs:
         assert cluster
         assert given["forceNewDeployment"]
         definition = given.get("taskDefinition") or self.deployments[service][0]["taskDefinition"]
-        # A new task of the same definition joins no sooner than the last one.
-        last = self.tasks[service][-1]
-        self.update(service, joins_after=last.joins_after if last.definition == definition else None)
+        self.update(service)
         self.deployments[service][0]["taskDefinition"] = self.tasks[service][-1].definition = definition
 
     def list_tasks(self, *, cluster: str, serviceName: str, desiredStatus: str) -> dict[str, Any]:  # noqa: N803

@@ -16,6 +16,7 @@ from aether_infra.kubernetes.names import HEADLESS_SERVICE, REVISION_ANNOTATION,
 from aether_infra.kubernetes.pod import FOREIGN_ANNOTATIONS
 from aether_infra.kubernetes.resource import KubernetesResource, merge_unknown_maps
 from aether_infra.terraform.final_arguments import FinalArguments
+from aether_infra.terraform.unknown_maps import split_map
 
 ROLLOUT_MINUTES: Final = 10
 """How long Terraform waits for each core node, including provisioning its VM and volume and pulling the image."""
@@ -126,9 +127,10 @@ class StatefulSet(KubernetesResource):
 
     def _describe(self, block: dict[str, Any]) -> dict[str, Any]:
         template = _shorten(block["spec"]["template"])
-        if isinstance(template["metadata"].get("annotations"), str):
+        annotations = self.arguments["spec"]["template"]["metadata"]["annotations"]
+        _, unknown = split_map(annotations)
+        if unknown:
             # Annotations that are unknown until apply have become one expression, which includes the revision.
-            annotations = self.arguments["spec"]["template"]["metadata"]["annotations"]
             template["metadata"]["annotations"] = merge_unknown_maps(_shorten(annotations))
         return {
             "template": template,

@@ -81,6 +81,8 @@ class ValueDescriber:
         outcome = name_outcome(difference.old, difference.new)
         container = _find_container(path)
         prefix = _name_owner(change, container)
+        if container and "dynamic" in path:  # Its text is an expression, which names no single variable.
+            return Edit("", outcome, "environment")
         if secret := _find_secret(path):
             return Edit(prefix + SECRET + secret, outcome, "secrets")
         if variable := _find_variable(change, path):
