@@ -81,8 +81,6 @@ class ValueDescriber:
         outcome = name_outcome(difference.old, difference.new)
         container = _find_container(path)
         prefix = _name_owner(change, container)
-        if container and "dynamic" in path:  # Its text is an expression, which names no single variable.
-            return Edit("", outcome, "environment")
         if secret := _find_secret(path):
             return Edit(prefix + SECRET + secret, outcome, "secrets")
         if variable := _find_variable(change, path):
@@ -98,6 +96,8 @@ class ValueDescriber:
 
     def _describe_variable(self, prefix: str, name: str, difference: Difference) -> Edit:
         outcome = name_outcome(difference.old, difference.new)
+        if "dynamic" in difference.path:  # Such a block has expressions, which name no single variable.
+            return Edit("", outcome, "environment")
         if name in SUMMARIZED_VARIABLES and not prefix:
             return Edit("", outcome, SUMMARIZED_VARIABLES[name])
         # The operator's variables can hold anything, so only those that Aether Infra sets are shown.
