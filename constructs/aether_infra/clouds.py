@@ -16,6 +16,14 @@ from aether_infra.config.load import SectionClasses, load_text
 from aether_infra.config.syntax import read_text
 from aether_infra.errors import MissingExtraError
 
+CLASS_MODULES: Final = {
+    "config": "config",
+    "preflight": "remote.preflight",
+    "stack": "constructs.stack",
+    "workload": "constructs.workload",
+}
+"""Where a cloud's package keeps each of the classes that other packages look up."""
+
 
 @frozen
 class CloudEntry:
@@ -46,9 +54,10 @@ class CloudEntry:
                 raise
             raise MissingExtraError(extra, error.name or module) from error
 
-    def load_class(self, module: Literal["config", "preflight", "stack", "workload"], extra: str = "") -> Any:
-        """Import the class named after the cloud and the module, such as `AwsStack` from `aws/stack.py`."""
-        return getattr(self.load_module(module, extra), f"{self.name.capitalize()}{module.capitalize()}")
+    def load_class(self, kind: Literal["config", "preflight", "stack", "workload"], extra: str = "") -> Any:
+        """Import the class that is named after the cloud and its kind, such as `AwsStack`."""
+        module = self.load_module(CLASS_MODULES[kind], extra)
+        return getattr(module, f"{self.name.capitalize()}{kind.capitalize()}")
 
 
 CLOUDS: Final[Mapping[str, CloudEntry]] = {

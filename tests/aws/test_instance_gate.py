@@ -11,7 +11,7 @@ import boto3
 import pytest
 from botocore.stub import Stubber
 
-from aether_infra.aws import instance_gate
+from aether_infra.aws.deployed import instance_gate
 
 ASSOCIATION = "3f2504e0-4f89-41d3-9a0c-0305e82c3301"
 

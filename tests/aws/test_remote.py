@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
-from aether_infra.aws.remote import create_access
+from aether_infra.aws.remote.access import create_access
 from aether_infra.clouds import load_config_text
 from aether_infra.remote.deployment import DeployedCluster
 

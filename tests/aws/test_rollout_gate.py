@@ -14,10 +14,10 @@ from ecs_clients import Ecs
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aether_infra.aws import rollout_gate
-from aether_infra.aws.lambda_function import _write_archive
-from aether_infra.aws.rollout import ACTIONS, UNSCOPED_ACTIONS
-from aether_infra.aws.rollout_gate import RolloutError
+from aether_infra.aws.constructs.lambda_function import _write_archive
+from aether_infra.aws.constructs.rollout import ACTIONS, UNSCOPED_ACTIONS
+from aether_infra.aws.deployed import rollout_gate
+from aether_infra.aws.deployed.rollout_gate import RolloutError
 
 SIZES = [3, 5, 7]
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from aether_infra.aws.secrets import read_statements
+from aether_infra.aws.constructs.secrets import read_statements
 
 PARAMETER = "arn:aws:ssm:eu-west-1:123456789012:parameter/db"
 SECRET = "arn:aws:secretsmanager:eu-west-1:123456789012:secret"  # noqa: S105 - an ARN, not a password

@@ -11,8 +11,8 @@ import pytest
 from ecs_clients import START, RetiringEcs
 from snapshot_format import decode
 
-from aether_infra.aws import rollout_gate
-from aether_infra.aws.rollout_gate import RolloutError, replace_oldest_task
+from aether_infra.aws.deployed import rollout_gate
+from aether_infra.aws.deployed.rollout_gate import RolloutError, replace_oldest_task
 
 NODES: dict[str, Any] = {
     "cluster": "arn:aws:ecs:eu-west-1:123456789012:cluster/aether-orders",

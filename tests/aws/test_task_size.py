@@ -9,7 +9,7 @@ import pytest
 from cdktf import App, TerraformStack, TerraformVariable, Token
 
 from aether_infra.aws.config import MAX_TASK_DEFINITION_BYTES
-from aether_infra.aws.fargate import FargateCluster
+from aether_infra.aws.constructs.fargate import FargateCluster
 from aether_infra.cluster.releases import DEFAULT_IMAGE
 
 ROOM_BYTES = 30 * 1024

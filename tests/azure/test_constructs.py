@@ -13,7 +13,7 @@ from compositions.azure import new_stack, synthesize_stacks
 from stack_json import assert_references_resolved, render_app
 
 from aether_infra.azure import Address, AksCluster, Domain, Identity, Network, Registry, VmCluster
-from aether_infra.azure.provider import add_provider
+from aether_infra.azure.constructs.provider import add_provider
 
 IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
 

@@ -484,7 +484,7 @@ def test_only_the_clusters_live_resources_are_found(case: str, deployed: Deploym
 def test_destroy_continues_once_digitalocean_has_deleted_the_autoscale_pool(
     status: str, code: int, applies: int, project: Deployment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("aether_infra.digitalocean.preflight.POOL_PAUSE_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.digitalocean.remote.preflight.POOL_PAUSE_SECONDS", 0)
     seed_states()
     state_file(WORKLOAD).unlink()
     path, pool = state_file(INFRASTRUCTURE), {"id": "a1", "status": "active"}

@@ -14,10 +14,10 @@ import iam
 import pytest
 from gcp_resource_manager import ResourceManager
 
-from aether_infra.aws.preflight import AwsPreflight
+from aether_infra.aws.remote.preflight import AwsPreflight
 from aether_infra.cli.main import run
-from aether_infra.gcp import preflight
-from aether_infra.kubernetes.preflight import KubernetesPreflight
+from aether_infra.gcp.remote import preflight
+from aether_infra.kubernetes.remote.preflight import KubernetesPreflight
 
 Doctor = Callable[[str, dict[str, Any]], str]
 AZURE = '[cloud.azure]\nsubscription_id = "00000000-0000-0000-0000-000000000001"'

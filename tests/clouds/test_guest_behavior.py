@@ -16,8 +16,8 @@ from stack_json import assert_references_resolved, resources
 from team_stacks import TeamStack
 
 from aether_infra import azure, digitalocean, gcp, oracle
+from aether_infra.azure.constructs.provider import pin_provider_version
 from aether_infra.azure.lifecycle import PROVIDER_VERSION
-from aether_infra.azure.provider import pin_provider_version
 from aether_infra.oracle.bindings.provider import OciProvider
 
 COMPARTMENT = {"compartment_id": "ocid1.compartment.oc1..a", "tenancy_id": "ocid1.tenancy.oc1..a"}

@@ -9,7 +9,7 @@ from core_nodes import Ec2Api, EcsApi, client_error
 from simulated_platforms import TIMEOUT_SECONDS, SimulatedAws, SimulatedAzure, SimulatedEc2, SimulatedFargate
 from update_sequences import Config, Operator, generate_steps
 
-from aether_infra.aws import instance_gate, rollout_gate
+from aether_infra.aws.deployed import instance_gate, rollout_gate
 from aether_infra.cluster import update_guard
 from aether_infra.cluster.quorum import UP
 

@@ -44,6 +44,27 @@ def test_modules_that_moved_to_compat(path):
 
 
 @pytest.mark.parametrize(
+    ("cloud", "module", "name"),
+    [
+        ("aws", "fargate", "FargateCluster"),
+        ("azure", "tags", "add_tags"),
+        ("digitalocean", "tags", "add_tags"),
+        ("gcp", "apis", "enable_apis"),
+        ("kubernetes", "aether_workload", "AetherWorkload"),
+        ("oracle", "tags", "add_tags"),
+    ],
+)
+def test_modules_that_moved_within_their_cloud(cloud, module, name):
+    with pytest.warns(DeprecationWarning, match=f"deprecated: import from aether_infra.{cloud}$"):
+        assert load(f"aether_infra.{cloud}.{module}.{name}") is load(f"aether_infra.{cloud}.{name}")
+
+
+def test_a_module_that_never_existed_is_not_found():
+    with pytest.raises(ModuleNotFoundError):
+        load("aether_infra.aws.unknown.Name")
+
+
+@pytest.mark.parametrize(
     ("cloud", "class_name", "old", "new"),
     [
         ("aws", "Ec2Cluster", "instances", "core_instances"),

@@ -18,8 +18,8 @@ from servers import reserve_port
 from vm_scripts import run_script
 
 from aether_infra.cluster import api_keys
-from aether_infra.digitalocean import remote
-from aether_infra.digitalocean.user_data import exchange_script
+from aether_infra.digitalocean.constructs.user_data import exchange_script
+from aether_infra.digitalocean.remote import access as remote
 
 NODE_IDS = ["node-1", "node-2", "node-3"]
 exchange = ModuleType("exchange")

@@ -9,7 +9,7 @@ import pytest
 
 from aether_infra.cli.doctor import check_executables
 from aether_infra.clouds import load_config
-from aether_infra.gcp import gke, vm
+from aether_infra.gcp.constructs import gke, vm
 
 ROOT = Path(__file__).parents[2]
 

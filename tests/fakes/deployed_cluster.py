@@ -344,9 +344,11 @@ def deployed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Deploy
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PATH", str(tmp_path / "bin"))
     monkeypatch.setattr("aether_infra.remote.polling.POLL_SECONDS", 0)
-    monkeypatch.setattr("aether_infra.aws.remote.sleep", partial(cli_locks.pass_time, tmp_path / "bin"))
-    monkeypatch.setattr("aether_infra.azure.remote.VaultTagLock.settle_seconds", 0)
-    monkeypatch.setattr("aether_infra.digitalocean.remote.FileLock.settle_seconds", 0)
+    monkeypatch.setattr(
+        "aether_infra.aws.remote.access.sleep", partial(cli_locks.pass_time, tmp_path / "bin")
+    )
+    monkeypatch.setattr("aether_infra.azure.remote.access.VaultTagLock.settle_seconds", 0)
+    monkeypatch.setattr("aether_infra.digitalocean.remote.access.FileLock.settle_seconds", 0)
     for name in ("AETHER_API_KEY", "AETHER_CONFIG", "AETHER_MANAGER_URL", "AETHER_URL", "CDKTF_OUTDIR"):
         monkeypatch.delenv(name, raising=False)
     servers = Servers({"admin-key": "ADMIN", "client-key": "VIEWER", "own-key": "OPERATOR"})

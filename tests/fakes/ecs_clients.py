@@ -8,7 +8,7 @@ from typing import Any
 
 from attrs import define, field
 
-from aether_infra.aws.rollout_gate import wait_for_node
+from aether_infra.aws.deployed.rollout_gate import wait_for_node
 
 START = datetime(2026, 12, 1, tzinfo=UTC)
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from vm_scripts import run_script
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.gcp.autohealing import health_files
+from aether_infra.gcp.constructs.autohealing import health_files
 
 
 def test_health_checks_reach_a_node_once_it_has_joined(tmp_path: Path) -> None:

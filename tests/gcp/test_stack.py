@@ -16,7 +16,7 @@ from stack_order import find_dependencies
 from aether_infra.clouds import load_config_text
 from aether_infra.errors import ConfigError
 from aether_infra.gcp.config import GcpConfig
-from aether_infra.gcp.encryption import AGENTS
+from aether_infra.gcp.constructs.encryption import AGENTS
 from aether_infra.gcp.machine_types import disk_type
 from aether_infra.review.predict import predict_plans
 from aether_infra.synth import render_stacks
@@ -338,7 +338,9 @@ def test_secret_sync_is_enabled_if_the_provider_supports_it(
     text = f'cloud.secrets.DB = "projects/my-project/secrets/db/versions/1"\n{GKE}'
     (cluster,) = resources(synthesize(text)["gcp"], "google_container_cluster")
     assert "secret_sync_config" not in cluster
-    monkeypatch.setattr("aether_infra.gcp.gke.ContainerCluster.put_secret_sync_config", print, raising=False)
+    monkeypatch.setattr(
+        "aether_infra.gcp.constructs.gke.ContainerCluster.put_secret_sync_config", print, raising=False
+    )
     (cluster,) = resources(render_stacks([load_config_text(text)])["gcp"], "google_container_cluster")
     assert cluster["secret_sync_config"] == {"enabled": True}
 

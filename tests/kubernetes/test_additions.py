@@ -11,8 +11,8 @@ import pytest
 from cdktf import App, Aspects, IAspect, TerraformStack, Testing
 
 from aether_infra.kubernetes import AetherWorkload, KubernetesResource
-from aether_infra.kubernetes.blocks import merge_blocks
-from aether_infra.kubernetes.manager import Manager
+from aether_infra.kubernetes.constructs.blocks import merge_blocks
+from aether_infra.kubernetes.constructs.manager import Manager
 
 PREFERRED = "preferred_during_scheduling_ignored_during_execution"
 REQUIRED = "required_during_scheduling_ignored_during_execution"

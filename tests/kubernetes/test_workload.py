@@ -14,7 +14,7 @@ from manifests import manifests, rejected_arguments
 
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.kubernetes import AetherWorkload, StoredSecrets
-from aether_infra.kubernetes.metrics_server import MetricsServer
+from aether_infra.kubernetes.constructs.metrics_server import MetricsServer
 from aether_infra.kubernetes.pools import SPOT_POOL, on_pool
 
 Document = dict[str, Any]

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import role_permissions
 
-from aether_infra.aws import rollout_gate
+from aether_infra.aws.deployed import rollout_gate
 
 ROOT = Path(__file__).parents[2]
 

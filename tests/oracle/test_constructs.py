@@ -11,7 +11,7 @@ from compositions.oracle import new_compartment, new_stack, synthesize_stacks
 from stack_json import assert_references_resolved, render_app
 
 from aether_infra.oracle import Compartment, Network, OkeCluster, VmCluster
-from aether_infra.oracle.secrets import NodeSecrets
+from aether_infra.oracle.constructs.secrets import NodeSecrets
 
 IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
 

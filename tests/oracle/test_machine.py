@@ -12,7 +12,7 @@ from vm_scripts import run_script
 
 from aether_infra.cluster.api_keys import generated_values
 from aether_infra.cluster.scripts import strip_comments
-from aether_infra.oracle.instance import read_scripts
+from aether_infra.oracle.constructs.instance import read_scripts
 
 ROOT = Path(__file__).parents[2]
 DIRECTORY = ROOT / "constructs/aether_infra/oracle"
@@ -72,7 +72,7 @@ def test_new_instances_install_the_cli(tmp_path: Path, release: str, functions: 
 
 
 def test_scripts_keep_unix_line_endings_in_a_windows_checkout(tmp_path: Path) -> None:
-    script = "constructs/aether_infra/oracle/start-oke-machine.sh"
+    script = "constructs/aether_infra/oracle/deployed/start-oke-machine.sh"
     git = ["git", "-c", "core.autocrlf=true", "-C", str(ROOT)]
     if subprocess.run(
         [*git, "ls-files", "--error-unmatch", script], capture_output=True, check=False, timeout=60

@@ -17,7 +17,7 @@ from synthesis import synthesized_stacks
 
 from aether_infra.cli.options import load_preflight
 from aether_infra.clouds import load_config
-from aether_infra.kubernetes.preflight import find_workload
+from aether_infra.kubernetes.remote.preflight import find_workload
 from aether_infra.remote.deployment import DeployedCluster
 
 EXAMPLES = Path(__file__).parents[2] / "apps/examples"

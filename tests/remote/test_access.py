@@ -133,7 +133,7 @@ def test_a_missing_ecs_exec_has_one_remedy_for_the_selected_file(
 def test_a_bastion_session_is_retried_and_always_deleted(
     deployed: Deployment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("aether_infra.oracle.remote.SSH_RETRY_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.oracle.remote.access.SSH_RETRY_SECONDS", 0)
     deployed.create("oracle-vm", {"down": ["s1@bastion.test"], "then": [["ssh", {"down": []}]]})
     assert run(["app", "list"]) == 0
     assert [forward.split(":", 2)[2] for forward in deployed.values("ssh", "-L")] == ["10.0.1.10:8080"] * 2

@@ -23,8 +23,8 @@ from stack_json import resources
 
 from aether_infra.cli.main import run
 from aether_infra.cli.target import Target
-from aether_infra.kubernetes.remote import create_access
-from aether_infra.kubernetes.remote_volumes import DESTROYED, PROVISIONED_BY
+from aether_infra.kubernetes.remote.access import create_access
+from aether_infra.kubernetes.remote.volumes import DESTROYED, PROVISIONED_BY
 from aether_infra.operations.connection import open_access
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError
@@ -330,7 +330,7 @@ def test_the_core_nodes_of_a_synthesized_stack_are_found(
 def test_a_ready_pod_restarts_only_within_its_disruption_budget(
     deployed: Deployment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("aether_infra.kubernetes.remote_pods.JOIN_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.kubernetes.remote.pods.JOIN_SECONDS", 0)
     deployed.create("kubernetes", {"fail": {"kubectl create": "Error from server (TooManyRequests)"}})
     with pytest.raises(AccessError, match="disruption budget does not allow"):
         create_access(Target().find()).restarter.restart(PlatformNode("core", "aether-node-1", "p1"))

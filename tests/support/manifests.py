@@ -11,7 +11,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
-from aether_infra.kubernetes.resource import MAPS
+from aether_infra.kubernetes.constructs.resource import MAPS
 
 Document = Mapping[str, Any]
 

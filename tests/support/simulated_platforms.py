@@ -13,7 +13,7 @@ from unittest.mock import patch
 from core_nodes import START_SECONDS, CoreNodes, Ec2Api, EcsApi, Node
 from update_sequences import Config, Fault
 
-from aether_infra.aws import instance_gate, rollout_gate
+from aether_infra.aws.deployed import instance_gate, rollout_gate
 from aether_infra.cluster import update_guard
 
 TIMEOUT_SECONDS = 400
@@ -102,7 +102,7 @@ def _extra(config: Config) -> str:
 
 
 class SimulatedAws(SimulatedPlatform):
-    """The order of `aws/rollout_order.py`."""
+    """The order of `aws/constructs/rollout_order.py`."""
 
     faults = (*SimulatedPlatform.faults, "drift")
 
@@ -136,7 +136,7 @@ class SimulatedAws(SimulatedPlatform):
 
 
 class SimulatedFargate(SimulatedAws):
-    """Runs `aws/rollout_gate.py`."""
+    """Runs `aws/deployed/rollout_gate.py`."""
 
     def __init__(self, size: int) -> None:
         super().__init__(size)
@@ -163,7 +163,7 @@ class SimulatedFargate(SimulatedAws):
 
 
 class SimulatedEc2(SimulatedAws):
-    """Runs `aws/instance_gate.py`."""
+    """Runs `aws/deployed/instance_gate.py`."""
 
     def __init__(self, size: int) -> None:
         super().__init__(size)
@@ -192,7 +192,7 @@ class SimulatedEc2(SimulatedAws):
 
 
 class SimulatedAzure(SimulatedPlatform):
-    """Runs `cluster/update_guard.py` in the two rounds of `azure/vm.py`.
+    """Runs `cluster/update_guard.py` in the two rounds of `azure/constructs/vm.py`.
 
     An override changes only the settings here, because the stack cannot check a change to the VM itself.
     """

@@ -18,7 +18,7 @@ from aether_infra.cluster.api_keys import insert_key_list
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.releases import RELEASES
 from aether_infra.cluster.scripts import strip_comments, strip_python_comments
-from aether_infra.digitalocean.user_data import exchange_script
+from aether_infra.digitalocean.constructs.user_data import exchange_script
 from aether_infra.review.plan import is_summary
 
 Lines = dict[str, list[str]]
@@ -50,7 +50,7 @@ def _sources() -> dict[str, str]:
         package / "cluster/update_machine.py",
     ]
     exchange = exchange_script().strip()
-    found = {exchange: f"<digitalocean/exchange.py, sha256 {_digest(exchange)}>"}
+    found = {exchange: f"<digitalocean/deployed/exchange.py, sha256 {_digest(exchange)}>"}
     for path in paths:
         # On a VM, the quorum rule takes the place of its import.
         source = path.read_text("utf-8").rpartition(" import blocking_nodes\n")[2]

@@ -12,13 +12,15 @@ from vm_scripts import run_script
 from aether_infra.cluster.scripts import read_script, strip_comments
 
 
-@pytest.mark.parametrize("script", ["azure/identity.sh", "gcp/metadata.sh", "oracle/instance.sh"])
+@pytest.mark.parametrize(
+    "script", ["azure/deployed/identity.sh", "gcp/deployed/metadata.sh", "oracle/deployed/instance.sh"]
+)
 @pytest.mark.parametrize(("value", "printed"), [("p\"a's$s", "DB=p\"a's$s\n"), ("one\ntwo", ""), ("", "")])
 def test_only_single_line_secrets_become_variables(
     tmp_path: Path, script: str, value: str, printed: str
 ) -> None:
     cloud, name = script.split("/")
-    functions = strip_comments(read_script(name, f"aether_infra.{cloud}"))
+    functions = strip_comments(read_script(name, f"aether_infra.{cloud}.deployed"))
     encoded = b64encode(value.encode()).decode()
     response = json.dumps({"access_token": "t", "value": value, "payload": {"data": encoded}}, indent=2)
     result = run_script(

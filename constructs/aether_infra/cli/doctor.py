@@ -17,7 +17,7 @@ from aether_infra.config.problems import join_words
 from aether_infra.config.section import CloudSection
 from aether_infra.config.state import BACKENDS
 from aether_infra.errors import AetherInfraError
-from aether_infra.kubernetes.remote_api import KUBECTL
+from aether_infra.kubernetes.remote.api import KUBECTL
 from aether_infra.provisioning.terraform import terraform
 from aether_infra.remote.executables import AccessError, Executable
 from aether_infra.remote.preflight import CheckResult, Credentials, Preflight, recommend, require

@@ -2,26 +2,15 @@
 
 The attributes serve programs for 0.5.0 and earlier.
 
-To deprecate an attribute, add a mixin here and make it a base of the class. To move a module, add it to
-`MOVED_MODULES`. Add each shim to `tests/compat/test_deprecated.py`.
+To deprecate an attribute, add a mixin here and make it a base of the class. Add each shim to
+`tests/compat/test_deprecated.py`.
 """
 
 from __future__ import annotations
 
 import sys
 import warnings
-from importlib import import_module
-from types import ModuleType
-from typing import Any, Final
-
-MOVED_MODULES: Final = {
-    # Bindings that users generated with 0.5.0 and earlier import this module.
-    "aether_infra.terraform.generated": ("aether_infra.bindgen.runtime", "generate the bindings again"),
-    # Up to 0.7.0.
-    "aether_infra.deprecated": (__name__, "it is private"),
-    "aether_infra.terraform.legacy_state": ("aether_infra.compat.legacy_state", "it is private"),
-}
-"""Maps the old name of a module to its new name and the advice in the warning."""
+from typing import Any
 
 
 def warn_deprecated(name: str, advice: str) -> None:
@@ -89,20 +78,3 @@ class AzureIdentityShims:
     """Deprecated attributes of Azure's `Identity`."""
 
     rights = Renamed("permissions")
-
-
-class _MovedModule(ModuleType):
-    """Forwards to the new module, which is only imported on first use."""
-
-    def __getattr__(self, name: str) -> Any:
-        if name.startswith("_") and name != "__all__":  # tools probe every module for names such as __file__
-            raise AttributeError(name)
-        target, advice = MOVED_MODULES[self.__name__]
-        value = getattr(import_module(target), name)
-        warn_deprecated(self.__name__, advice)
-        return value
-
-
-def register_moved_modules() -> None:
-    """Make the old names in `MOVED_MODULES` importable."""
-    sys.modules.update({name: _MovedModule(name) for name in MOVED_MODULES})

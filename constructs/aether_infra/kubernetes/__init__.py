@@ -7,11 +7,11 @@ from aether_infra.kubernetes.pools import NODE_POOL as NODE_POOL
 from aether_infra.lazy_imports import import_on_use, read_exports
 
 if TYPE_CHECKING:
-    from aether_infra.kubernetes.aether_workload import AetherWorkload as AetherWorkload
-    from aether_infra.kubernetes.node_secrets import StoredSecrets as StoredSecrets
+    from aether_infra.kubernetes.constructs.aether_workload import AetherWorkload as AetherWorkload
+    from aether_infra.kubernetes.constructs.node_secrets import StoredSecrets as StoredSecrets
+    from aether_infra.kubernetes.constructs.resource import KubernetesProvider as KubernetesProvider
+    from aether_infra.kubernetes.constructs.resource import KubernetesResource as KubernetesResource
     from aether_infra.kubernetes.pools import on_pool as on_pool
-    from aether_infra.kubernetes.resource import KubernetesProvider as KubernetesProvider
-    from aether_infra.kubernetes.resource import KubernetesResource as KubernetesResource
 else:
     _MODULES = read_exports(__file__)
     __all__ = list(_MODULES)

@@ -45,7 +45,7 @@ def open_access(
         verify: False if the caller verifies it.
         read_only: accept a Kubernetes workload that is not in the state, with a warning.
     """
-    access: ClusterAccess = CLOUDS[cluster.cloud].load_module("remote").create_access(cluster)
+    access: ClusterAccess = CLOUDS[cluster.cloud].load_module("remote.access").create_access(cluster)
     with exit_on_termination(), access.cleanup:
         if verify:
             access.place = access.identity.verify(read_only=read_only)

@@ -15,8 +15,8 @@ from attrs import evolve, field, frozen
 
 from aether_infra.config.section import CloudSection
 from aether_infra.kubernetes.names import HEADLESS_SERVICE, node_labels, object_labels
-from aether_infra.kubernetes.remote_api import KubernetesApi, Metadata
-from aether_infra.kubernetes.remote_identity import KubernetesIdentity
+from aether_infra.kubernetes.remote.api import KubernetesApi, Metadata
+from aether_infra.kubernetes.remote.identity import KubernetesIdentity
 from aether_infra.operations.connection import open_access
 from aether_infra.progress import report
 from aether_infra.provisioning import refusals

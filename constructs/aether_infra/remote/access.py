@@ -1,4 +1,4 @@
-"""The access to a running cluster. Each cloud assembles it in `create_access` of its `remote.py`."""
+"""The access to a running cluster. Each cloud assembles it in `create_access` of its `remote/access.py`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Read-only checks of a computer and a cloud account. Each cloud implements them in its `preflight.py`.
+"""Read-only checks of a computer and a cloud account. Each cloud implements them in its `remote/preflight.py`.
 
 Quotas are compared with the needs of this cluster alone, so a result does not change once the cluster is running.
 """

@@ -16,9 +16,9 @@ from real_terraform import terraform
 from aether_infra.cli.main import run
 from aether_infra.cli.target import Target
 from aether_infra.cluster.api_keys import API_KEYS, KeyList
-from aether_infra.kubernetes.remote import create_access
-from aether_infra.kubernetes.remote_api import KubernetesApi
-from aether_infra.kubernetes.remote_volumes import PersistentVolumes
+from aether_infra.kubernetes.remote.access import create_access
+from aether_infra.kubernetes.remote.api import KubernetesApi
+from aether_infra.kubernetes.remote.volumes import PersistentVolumes
 from aether_infra.operations.connection import open_access
 from aether_infra.operations.lock import LockedError, hold_lock
 from aether_infra.remote.access import ClusterAccess
@@ -65,7 +65,7 @@ def check_eviction(access: ClusterAccess, monkeypatch: pytest.MonkeyPatch) -> No
     before = access.nodes.find("core")
     set_budget(0)
     with monkeypatch.context() as patched:
-        patched.setattr("aether_infra.kubernetes.remote_pods.JOIN_SECONDS", 0)
+        patched.setattr("aether_infra.kubernetes.remote.pods.JOIN_SECONDS", 0)
         with pytest.raises(AccessError, match="disruption budget does not allow"):
             access.restarter.restart(before[0])
     set_budget(1)

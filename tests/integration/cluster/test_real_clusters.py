@@ -12,7 +12,7 @@ import pytest
 from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps, write_stack
 from steps import OnNode, Roll, Step
 
-from aether_infra.aws.fargate import FargateCluster
+from aether_infra.aws.constructs.fargate import FargateCluster
 from aether_infra.cluster.releases import DEFAULT_RELEASE
 
 pytestmark = [

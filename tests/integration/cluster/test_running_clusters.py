@@ -14,9 +14,9 @@ import pytest
 from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps, write_stack
 from steps import Cut, Delete, Kill, Outage, Restart, Roll, Scale, Step
 
-from aether_infra.aws.fargate import FargateCluster
+from aether_infra.aws.constructs.fargate import FargateCluster
 from aether_infra.cluster.releases import DEFAULT_RELEASE
-from aether_infra.kubernetes.aether_workload import AetherWorkload
+from aether_infra.kubernetes.constructs.aether_workload import AetherWorkload
 
 RELEASE = NODE_RELEASE or DEFAULT_RELEASE
 RECORDED = Path(__file__).with_name("responses.txt")

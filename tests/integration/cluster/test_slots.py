@@ -13,9 +13,9 @@ from attrs import evolve
 from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps, write_stack
 from steps import Roll, Step
 
-from aether_infra.aws.fargate import FargateCluster
+from aether_infra.aws.constructs.fargate import FargateCluster
 from aether_infra.cluster.releases import DEFAULT_RELEASE, RELEASES
-from aether_infra.kubernetes.aether_workload import AetherWorkload
+from aether_infra.kubernetes.constructs.aether_workload import AetherWorkload
 
 RELEASE = evolve(NODE_RELEASE or RELEASES[-1], fresh_ids=True)
 

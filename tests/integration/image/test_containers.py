@@ -23,7 +23,7 @@ from synthesis import synthesized_stacks
 from vm_services import KEYS, REGISTRIES
 
 from aether_infra.cli.bundled import DEMO, DEMO_APPLICATION
-from aether_infra.digitalocean.manager import TOKEN as TOKEN_FILE
+from aether_infra.digitalocean.constructs.manager import TOKEN as TOKEN_FILE
 
 pytestmark = [NEEDS_GUESTS, pytest.mark.terraform, pytest.mark.timeout(3600)]
 

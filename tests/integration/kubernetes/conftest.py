@@ -10,7 +10,7 @@ from control_plane import connect, control_plane
 from kubernetes_nodes import fake_nodes
 from real_terraform import find_mirror
 
-from aether_infra.kubernetes.resource import VERSION
+from aether_infra.kubernetes.constructs.resource import VERSION
 from kubernetes import client
 
 

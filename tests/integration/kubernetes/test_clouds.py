@@ -19,7 +19,7 @@ from control_plane import TOKEN, connect, control_plane, wait_until
 from kubernetes_nodes import Pool, fake_nodes
 from real_terraform import EXAMPLES, apply_stack, assert_unchanged, find_mirror
 
-from aether_infra.kubernetes.namespace import POD_SECURITY
+from aether_infra.kubernetes.constructs.namespace import POD_SECURITY
 from kubernetes import client
 
 Document = dict[str, Any]

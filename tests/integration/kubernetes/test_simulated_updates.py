@@ -14,7 +14,7 @@ from stateful_set_controller import new_controller, old_controller
 from terraform_console import Render, terraform_console
 from update_sequences import Config, Operator, generate_steps
 
-from aether_infra.kubernetes.rollout_gate import may_stop
+from aether_infra.kubernetes.constructs.rollout_gate import may_stop
 
 pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(2400)]
 both_controllers = pytest.mark.parametrize("controller", [old_controller, new_controller])

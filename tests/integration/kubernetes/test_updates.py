@@ -12,7 +12,7 @@ from real_terraform import assert_unchanged, find_mirror, terraform
 from stateful_set_controller import new_controller, old_controller
 from update_sequences import Config, Operator, generate_steps
 
-from aether_infra.kubernetes.resource import VERSION
+from aether_infra.kubernetes.constructs.resource import VERSION
 from kubernetes import client
 
 pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(2400)]

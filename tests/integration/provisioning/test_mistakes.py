@@ -255,7 +255,7 @@ def check_cell(world: World, mistake: Callable[..., Any], command: str) -> None:
 @pytest.fixture
 def world(platform: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[World]:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("aether_infra.aws.remote.RECREATE_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.aws.remote.access.RECREATE_SECONDS", 0)
     monkeypatch.setattr("aether_infra.remote.polling.POLL_SECONDS", 0.5)
     monkeypatch.setattr("aether_infra.provisioning.health.PAUSE_SECONDS", 1)
     monkeypatch.setenv("TF_CLI_ARGS_apply", "-parallelism=64")

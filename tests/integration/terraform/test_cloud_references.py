@@ -16,8 +16,8 @@ from stack_json import resources
 from team_stacks import TeamStack
 
 from aether_infra import digitalocean, gcp, oracle
-from aether_infra.oracle.instance import machine_settings
-from aether_infra.oracle.network import dns_label
+from aether_infra.oracle.constructs.instance import machine_settings
+from aether_infra.oracle.constructs.network import dns_label
 from aether_infra.terraform.strings import escape_template
 
 pytestmark = pytest.mark.terraform

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from vm_scripts import decode_droplet_user_data
 
-from aether_infra.oracle.node_pool import newest
+from aether_infra.oracle.constructs.node_pool import newest
 from configs import ROOT
 
 pytestmark = pytest.mark.terraform

@@ -1,0 +1,1 @@
+"""The constructs and stacks for AWS. They run at synthesis."""

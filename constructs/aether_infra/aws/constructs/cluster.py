@@ -1,0 +1,355 @@
+"""The base class of the clusters on Fargate, EC2 and EKS."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import pairwise
+from typing import Any, Literal, Unpack
+
+from cdktf import Fn, TerraformResource, TerraformStack, Token
+from constructs import Construct
+
+from aether_infra.aws.config import AwsConfig
+from aether_infra.aws.constructs.access import NodeAccess
+from aether_infra.aws.constructs.account import account_id, region
+from aether_infra.aws.constructs.dns import Domain
+from aether_infra.aws.constructs.existing_load_balancer import ExistingLoadBalancer
+from aether_infra.aws.constructs.existing_network import ExistingNetwork
+from aether_infra.aws.constructs.identity import ServiceRole, configure_roles
+from aether_infra.aws.constructs.ids import construct_id, label
+from aether_infra.aws.constructs.load_balancer import LoadBalancer
+from aether_infra.aws.constructs.logs import Logs
+from aether_infra.aws.constructs.monitoring import Alarms, Metric
+from aether_infra.aws.constructs.network import Network
+from aether_infra.aws.constructs.private_dns import PrivateDomain
+from aether_infra.aws.constructs.registry import Registry
+from aether_infra.aws.constructs.secrets import NodeSecrets, secrets_in_aws
+from aether_infra.aws.constructs.security_group import ExistingSecurityGroup, SecurityGroup
+from aether_infra.cluster.names import contains_token
+from aether_infra.config.checks import network as cidr_range
+from aether_infra.config.node import PORT
+from aether_infra.terraform.arguments import (
+    check_argument,
+    find_item_problems,
+    find_key_problems,
+    find_value_problems,
+)
+from aether_infra.terraform.builtin import resource_address
+from aether_infra.terraform.cloud_cluster import CloudCluster, find_cidr_problems
+from aether_infra.terraform.cluster_construct import ClusterArguments, ClusterConstruct
+from aether_infra.terraform.pinning import pin_account
+from aether_infra.terraform.signature import validated
+from aether_infra.terraform.stable_id import is_ambiguous
+from aether_infra.terraform.strings import resolve_tokens
+
+
+class AwsArguments(ClusterArguments, total=False):
+    """The keyword arguments of `AwsCluster`, for type checking of its subclasses."""
+
+    network: Network | ExistingNetwork | None
+    public: bool
+    allowed_cidrs: Sequence[str] | None
+    management_cidrs: Sequence[str]
+    load_balancer: LoadBalancer | ExistingLoadBalancer | None
+    host_name: Domain | str | None
+    listener_port: int | None
+    registry: Registry | None
+    protect: bool
+    kms_key_arn: str | None
+    alarms: bool
+    alarm_topic_arn: str | None
+    permissions_boundary_arn: str | None
+    role_path: str | None
+
+
+class AwsCluster(CloudCluster):
+    """The base of `FargateCluster`, `Ec2Cluster` and `EksCluster`, with the arguments and methods that they share.
+
+    Args:
+        image: image of the nodes.
+        heap_mib: maximum Java heap of a node, in MiB.
+        secrets: the subclass's `secrets` argument.
+        problems: the problems with the subclass's arguments, so that one error lists them all.
+        data_network: the VPC of the subclass's `file_system` argument.
+        network: the VPC; default: that of `load_balancer` or `file_system`, or else a new one with flow logs.
+        public: whether a new load balancer is internet-facing rather than internal.
+        allowed_cidrs: CIDR ranges that can reach the applications; default: everyone if `public`, else the VPC.
+        management_cidrs: CIDR ranges that can reach the management API through the load balancer; default: none.
+        load_balancer: the load balancer; default: a new one with access logs, or none if `allowed_cidrs` and
+            `management_cidrs` are both empty.
+        host_name: host name of the applications. A `Domain` gets a DNS record and a certificate. With `load_balancer`,
+            only requests for this name reach the cluster, so several clusters can share the load balancer.
+        listener_port: port of the applications on the load balancer; default: 80, or 443 with a certificate.
+        registry: the ECR repository for the nodes' image; default: a new one.
+        protect: whether core nodes, data, load balancer and registry are protected against deletion.
+        kms_key_arn: KMS key for the secrets, data, logs and images that the cluster creates; default: AWS managed keys.
+        alarms: whether to create alarms for lost core nodes and failed requests.
+        alarm_topic_arn: SNS topic for the alarms; default: they are visible in CloudWatch only.
+        permissions_boundary_arn: permissions boundary of the cluster's IAM roles.
+        role_path: path of the cluster's IAM roles, such as `/platform/`.
+        shared: the arguments of every cluster, such as `name` and `core_nodes`: see `ClusterConstruct`.
+
+    Attributes:
+        access: the nodes' security group and the load balancer.
+        application_url: URL of the deployed applications; empty if they are not exposed.
+        management_url: URL of the management API; empty without `management_cidrs`.
+        alarms: the alarms; None if they are disabled.
+    """
+
+    _REFERENCE_PREFIX = "arn:"
+
+    _application_role: ServiceRole
+    """The role that `grant` extends. A subclass sets it."""
+
+    @validated(extends=ClusterConstruct)
+    def __init__(  # noqa: PLR0917 - subclasses inherit only the keyword arguments
+        self,
+        scope: Construct,
+        id_: str,
+        image: str,
+        heap_mib: int | None = None,
+        secrets: Mapping[str, str] | None = None,
+        problems: Iterable[str] = (),
+        data_network: Network | ExistingNetwork | None = None,
+        *,
+        network: Network | ExistingNetwork | None = None,
+        public: bool = False,
+        allowed_cidrs: Sequence[str] | None = None,
+        management_cidrs: Sequence[str] = (),
+        load_balancer: LoadBalancer | ExistingLoadBalancer | None = None,
+        host_name: Domain | str | None = None,
+        listener_port: int | None = None,
+        registry: Registry | None = None,
+        protect: bool = True,
+        kms_key_arn: str | None = None,
+        alarms: bool = True,
+        alarm_topic_arn: str | None = None,
+        permissions_boundary_arn: str | None = None,
+        role_path: str | None = None,
+        **shared: Unpack[ClusterArguments],
+    ) -> None:
+        self._routing: dict[str, Any] = {
+            "public": public,
+            "allowed_cidrs": allowed_cidrs,
+            "management_cidrs": management_cidrs,
+            "load_balancer": load_balancer,
+            "host_name": host_name,
+            "listener_port": listener_port,
+        }
+        networks: dict[str, Network | ExistingNetwork | None] = {
+            "network": network,
+            "load_balancer": load_balancer.network if load_balancer else None,
+            "file_system": data_network,
+        }
+        found = [
+            *find_cidr_problems(allowed_cidrs=allowed_cidrs, management_cidrs=management_cidrs),
+            *self._find_invalid_values(secrets or {}, listener_port, role_path),
+            *_find_routing_problems(self._routing),
+            *_find_network_problems(networks),
+            *problems,
+        ]
+        if alarm_topic_arn and not alarms:
+            found.append("alarm_topic_arn has no effect with alarms=False: remove one of them")
+        if isinstance(load_balancer, LoadBalancer):
+            self._idle_timeout_seconds = load_balancer.idle_timeout_seconds
+        super().__init__(scope, id_, image, heap_mib=heap_mib, secrets=secrets, problems=found, **shared)
+        self._claim_cluster_name()
+        self._record_exposure(public=public, allowed_cidrs=allowed_cidrs, management_cidrs=management_cidrs)
+        self._given_network = network
+        self._given_parts = (load_balancer, host_name, registry)
+        name = self.cluster.name
+        self.protect = protect
+        self.kms_key_arn = kms_key_arn
+        self.permissions_boundary_arn = permissions_boundary_arn
+        self.role_path = role_path
+        given = [each for each in networks.values() if each]
+        self.network: Network | ExistingNetwork = given[0] if given else self._add_network()
+        self.registry = registry or Registry(
+            self, "registry", name=f"{name}-node", kms_key_arn=kms_key_arn, protect=protect
+        )
+        self.alarms: Alarms | None = None
+        self._has_alarms = alarms
+        self._alarm_topic_arn = alarm_topic_arn
+        self._first_nodes: list[TerraformResource] = []
+        """The resources that start the first node. They wait for the rules and policies of `allow_to` and `grant`."""
+
+    @property
+    def core_metrics(self) -> dict[str, Metric]:
+        """A metric of each core node, for alarms."""
+        raise NotImplementedError
+
+    @validated()
+    def allow_to(self, target: Construct | str, port: float) -> None:
+        """Allow the nodes to connect to a TCP port, by adding rules to both security groups.
+
+        Args:
+            target: a resource with security groups, such as a `DbInstance` or an `RdsCluster`, whose first group gets
+                the rule; a security group or its id; another cluster; or a CIDR range, which needs only an egress rule.
+                A string with a reference is treated as the id of a security group.
+            port: the port, such as `5432` or `database.port`.
+
+        Raises:
+            ValueError: the target has no security group, or the port is invalid.
+        """
+        check_argument("port", port, PORT)
+        nodes = self.access.security_group
+        if isinstance(target, str) and cidr_range().accepts(target):
+            id_ = f"to-{target}-{label(self, port)}"
+            if not nodes.node.try_find_child(construct_id(nodes, id_)):
+                self._start_after(nodes.add_egress_rule(id_, cidr=target, port=port))
+        elif rules := nodes.allow_to(self._find_security_group(target), port=port):
+            self._start_after(*rules)
+        elif isinstance(target, str) and is_ambiguous(self, expression := resolve_tokens(self, target)):
+            raise ValueError(f"several stacks have {expression}: pass the security group instead of its id")
+
+    @validated()
+    def grant(self, actions: Sequence[str], resources: Sequence[Construct | str]) -> None:
+        """Allow the applications on the nodes to call AWS.
+
+        Args:
+            actions: IAM actions, such as `["s3:GetObject", "s3:PutObject"]`.
+            resources: ARNs, or resources that have one. An S3 bucket includes its objects.
+
+        Raises:
+            ValueError: an argument is empty or is not a list.
+        """
+        self._start_after(self._application_role.grant(actions, resources))
+
+    def _add_access(
+        self, deregistration_delay_seconds: int, target_type: Literal["ip", "instance"], **ports: int
+    ) -> None:
+        """Add the nodes' security group and the load balancer. `NodeAccess` describes the arguments."""
+        self.access = NodeAccess(
+            self,
+            "access",
+            cluster=self.cluster,
+            network=self.network,
+            protect=self.protect,
+            deregistration_delay_seconds=deregistration_delay_seconds,
+            target_type=target_type,
+            **self._routing | ports,
+        )
+        self.application_url = self.access.application_url
+        self.management_url = self.access.management_url
+
+    def _start_after(self, *resources: TerraformResource) -> None:
+        for node in self._first_nodes:
+            node.depends_on = list(
+                dict.fromkeys([*(node.depends_on or ()), *map(resource_address, resources)])
+            )
+
+    def _add_network(self) -> Network:
+        name = self.cluster.name
+        flow_logs = Logs(self, "flow-logs", name=f"/aether/{name}/flow-logs", kms_key_arn=self.kms_key_arn)
+        return Network(self, "network", name=name, flow_logs=flow_logs)
+
+    def _add_logs_and_secrets(
+        self, logs: Logs | None, secrets: Mapping[str, str] | None
+    ) -> tuple[Logs, NodeSecrets]:
+        """Use the given log group or create one, and add the nodes' secrets."""
+        name = self.cluster.name
+        logs = logs or Logs(self, "logs", name=f"/aether/{name}", kms_key_arn=self.kms_key_arn)
+        self._log_group = logs.name
+        return logs, NodeSecrets(self, "secrets", name=name, given=secrets, kms_key_arn=self.kms_key_arn)
+
+    def _add_private_domain(self, ttl_seconds: int) -> PrivateDomain:
+        """Add the domain in which the core nodes find each other."""
+        network = self.network
+        name = f"{self.cluster.name}.internal"
+        domain = PrivateDomain(self, "domain", name=name, vpc_id=network.vpc_id, ttl_seconds=ttl_seconds)
+        if isinstance(network, ExistingNetwork):
+            domain.require_vpc_owner(network.vpc.owner_id)
+        return domain
+
+    def _list_peers(self, domain: PrivateDomain) -> str:
+        return self.cluster.peers({node_id: f"{node_id}.{domain.name}" for node_id in self.cluster.node_ids})
+
+    def _find_security_group(self, target: Any) -> SecurityGroup | ExistingSecurityGroup:
+        if isinstance(target, SecurityGroup):
+            return target
+        owner = target.access if isinstance(target, AwsCluster) else target
+        if isinstance(group := getattr(owner, "security_group", None), SecurityGroup):
+            return group
+        group_ids = _find_group_ids(target)
+        is_list = Token.is_unresolved(group_ids[:1])
+        group_id = Token.as_string(Fn.element(Fn.tolist(group_ids), 0)) if is_list else group_ids[0]
+        name = label(self, group_id)
+        if isinstance(target, Construct) and (stack := TerraformStack.of(target)) is not self._stack:
+            name = f"{label(self, stack.node.id)}.{name}"  # two stacks can use the same address
+        return ExistingSecurityGroup(id=group_id, name=name)
+
+    def _find_invalid_values(
+        self, secrets: Mapping[str, str], listener_port: int | None, role_path: str | None
+    ) -> Iterator[str]:
+        """Apply the checks of `aether.toml`."""
+        references = secrets_in_aws(secrets) if self._COMPUTE_TYPE.on_kubernetes else secrets
+        for problem in find_item_problems("secrets", references, AwsConfig.secret_reference):
+            yield f"{problem}. Use environment= for plain values"
+        if isinstance(listener_port, int):
+            yield from find_value_problems("listener_port", listener_port, PORT)
+        yield from find_key_problems(AwsConfig, role_path=role_path)
+
+    @property
+    def _zone_count(self) -> int:
+        return len(self.network.zones)
+
+    def _pin_account(self) -> None:
+        pin_account(self, "AWS account", f"{account_id(self)} ({region(self)})")
+
+    def _finish(self, *parts: object, network: object = None) -> None:
+        """Also add the alarms, and configure all IAM roles."""
+        if self._has_alarms:
+            self.alarms = self.access.default_alarms = Alarms(
+                self,
+                "alarms",
+                cluster=self.cluster,
+                core_metrics=self.core_metrics,
+                access=self.access,
+                topic_arn=self._alarm_topic_arn,
+            )
+        configure_roles(self, permissions_boundary_arn=self.permissions_boundary_arn, path=self.role_path)
+        super()._finish(*self._given_parts, *parts, network=network or self._given_network)
+
+
+def _find_network_problems(networks: Mapping[str, Network | ExistingNetwork | None]) -> Iterator[str]:
+    """Yield a problem for a VPC without subnets, and for arguments that are in different VPCs."""
+    given = [(name, network) for name, network in networks.items() if network]
+    if given and not given[0][1].zones:
+        yield "network has no subnets for the nodes: pass private_subnet_ids to the ExistingNetwork"
+    for (name, network), (other_name, other) in pairwise(given):
+        are_new = isinstance(network, Network) and isinstance(other, Network)
+        if network.vpc_id != other.vpc_id and (are_new or not contains_token(network.vpc_id + other.vpc_id)):
+            yield f"{name} and {other_name} are in different VPCs: use one network for both"
+
+
+def _find_routing_problems(routing: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the contradictions between the arguments for the load balancer."""
+    balancer = routing["load_balancer"]
+    if routing["allowed_cidrs"] in ([], ()) and not routing["management_cidrs"]:
+        for name in filter(routing.get, ("host_name", "listener_port")):
+            yield f"{name} has no effect, because allowed_cidrs is empty: remove one of them"
+    if isinstance(balancer, LoadBalancer) and routing["public"] and not balancer.public:
+        yield "public=True contradicts load_balancer, which is internal: pass public=True to the LoadBalancer"
+    elif isinstance(balancer, ExistingLoadBalancer):
+        if not routing["host_name"]:
+            yield "an ExistingLoadBalancer needs host_name=, which selects the requests for this cluster"
+        for name in filter(routing.get, ("public", "allowed_cidrs", "management_cidrs", "listener_port")):
+            yield f"{name} has no effect with an ExistingLoadBalancer, whose owner controls access: remove it"
+
+
+def _find_group_ids(target: Any) -> list[str]:
+    """The ids of the security groups that a target is, names or has."""
+    if getattr(target, "terraform_resource_type", "") == "aws_security_group":
+        group_ids = [target.id]
+    elif isinstance(target, str):
+        group_ids = [target] if target.startswith("sg-") or contains_token(target) else []
+    else:
+        arguments = ("vpc_security_group_ids_input", "security_group_ids_input", "security_groups_input")
+        group_ids = next(filter(None, (getattr(target, name, None) for name in arguments)), [])
+    if not group_ids:
+        got = target.node.path if isinstance(target, Construct) else repr(target)
+        raise ValueError(
+            "target must be a security group, its id, a CIDR range, or a resource whose security groups are set; "
+            f"got {got}"
+        )
+    return group_ids

@@ -1,0 +1,93 @@
+"""An existing Application Load Balancer."""
+
+from __future__ import annotations
+
+from typing import Any, Final, Unpack
+
+from cdktf import Fn, TerraformResource, Token
+from cdktf_cdktf_provider_aws.data_aws_lb import DataAwsLb
+from cdktf_cdktf_provider_aws.data_aws_lb_listener import DataAwsLbListener
+from cdktf_cdktf_provider_aws.lb_listener import LbListener
+from cdktf_cdktf_provider_aws.lb_target_group import LbTargetGroup
+from constructs import Construct
+
+from aether_infra.aws.config import arn
+from aether_infra.aws.constructs.existing_network import ExistingNetwork
+from aether_infra.aws.constructs.load_balancer import create_host_rule, create_target_group
+from aether_infra.aws.constructs.network import Network
+from aether_infra.aws.constructs.security_group import ExistingSecurityGroup
+from aether_infra.terraform.arguments import check_argument
+from aether_infra.terraform.component import Component, MetaArguments
+from aether_infra.terraform.signature import validated
+
+LISTENER_ARN: Final = arn("elasticloadbalancing", r"listener/app/[\w/-]+", "listener/app/NAME/ID/ID")
+
+
+class ExistingLoadBalancer(Component):
+    """A listener of an existing Application Load Balancer. A cluster adds a rule for its `host_name` to it.
+
+    The load balancer's owner controls access to it and provides the certificate. The management API stays
+    private: the CLI reaches it through a tunnel.
+
+    Args:
+        listener_arn: ARN of the listener.
+        network: the VPC of the load balancer, with the subnets for the nodes.
+        security_group_id: the load balancer's security group, which gets egress rules to the nodes; default: its first.
+        meta: `provider` and `depends_on`: see `Component`.
+
+    Attributes:
+        load_balancer: the load balancer, as a data source.
+        listener: the listener, as a data source.
+        rules: the listener rules that clusters have added. An ECS service must depend on them.
+    """
+
+    _USAGE = "To use your own load balancer, pass load_balancer=ExistingLoadBalancer(…, listener_arn=…)"
+
+    @validated(extends=Component)
+    def __init__(
+        self,
+        scope: Construct,
+        id_: str,
+        *,
+        listener_arn: str,
+        network: Network | ExistingNetwork,
+        security_group_id: str | None = None,
+        **meta: Unpack[MetaArguments],
+    ) -> None:
+        check_argument("listener_arn", listener_arn, LISTENER_ARN)
+        super().__init__(scope, id_, **meta)
+        self.network = network
+        self._listener_arn = listener_arn
+        self._hosts: set[str] = set()
+        self.listener = DataAwsLbListener(self, "listener", arn=listener_arn)
+        self.load_balancer = DataAwsLb(self, "Resource", arn=self.listener.load_balancer_arn)
+        first_group = Token.as_string(Fn.element(Fn.sort(self.load_balancer.security_groups), 0))
+        self.security_group = ExistingSecurityGroup(id=security_group_id or first_group, name="load-balancer")
+        self.subnet_cidrs = [network.cidr]
+        self.listeners: dict[int, LbListener] = {}
+        self.rules: list[TerraformResource] = []
+        self._finish(network=network)
+
+    def url_for(self, host_name: str | None = None, port: int | None = None) -> str:
+        """URL of a host name on the listener."""
+        number = Token.as_string(port or self.listener.port)
+        suffix = f'${{contains([80, 443], {number}) ? "" : format(":%d", {number})}}'
+        return f"{Fn.lower(self.listener.protocol)}://{host_name or self.load_balancer.dns_name}{suffix}"
+
+    def add_host(self, scope: Construct, id_: str, host_name: str, **settings: Any) -> LbTargetGroup:
+        """Forward the requests for a host name to a new target group.
+
+        Args:
+            scope: the parent of the target group and the rule.
+            id_: id of the target group, and the prefix of its name.
+            host_name: the host name.
+            settings: arguments of the target group.
+        """
+        if host_name in self._hosts:
+            raise ValueError(
+                f"load_balancer forwards {host_name} to another cluster: give this one its own host_name="
+            )
+        self._hosts.add(host_name)
+        target_group = create_target_group(scope, id_, name=id_, vpc_id=self.network.vpc_id, **settings)
+        self.rules.append(create_host_rule(scope, id_, self._listener_arn, host_name, target_group))
+        return target_group

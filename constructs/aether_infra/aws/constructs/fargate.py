@@ -1,0 +1,579 @@
+"""An Aether cluster on ECS Fargate."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final, Unpack
+
+from cdktf import ITerraformDependable, TerraformResource, TerraformResourceLifecycle, Token
+from cdktf_cdktf_provider_aws.appautoscaling_policy import AppautoscalingPolicy
+from cdktf_cdktf_provider_aws.appautoscaling_target import AppautoscalingTarget
+from cdktf_cdktf_provider_aws.data_aws_ecs_cluster import DataAwsEcsCluster
+from cdktf_cdktf_provider_aws.ecs_cluster import EcsCluster, EcsClusterSetting
+from cdktf_cdktf_provider_aws.ecs_cluster_capacity_providers import EcsClusterCapacityProviders
+from cdktf_cdktf_provider_aws.ecs_service import (
+    EcsService,
+    EcsServiceCapacityProviderStrategy,
+    EcsServiceLoadBalancer,
+)
+from cdktf_cdktf_provider_aws.ecs_task_definition import EcsTaskDefinition
+from cdktf_cdktf_provider_aws.lb_target_group import LbTargetGroup
+from constructs import Construct
+
+from aether_infra.aws.config import DEFAULTS, AwsConfig, ContainerInsights
+from aether_infra.aws.constructs.cluster import AwsArguments, AwsCluster
+from aether_infra.aws.constructs.file_system import NFS_PORT, FileSystem
+from aether_infra.aws.constructs.identity import ServiceRole
+from aether_infra.aws.constructs.logs import Logs
+from aether_infra.aws.constructs.monitoring import Metric, average_cpu
+from aether_infra.aws.constructs.rollout import RolloutGate
+from aether_infra.aws.constructs.secrets import read_statements
+from aether_infra.aws.constructs.task import (
+    EXEC_LABEL,
+    allow_exec,
+    check_task_size,
+    container,
+    log_configuration,
+    needs_compression,
+    runtime_platform,
+)
+from aether_infra.aws.limits import SERVICE_SUBNETS, TASK_CONTAINERS
+from aether_infra.aws.sizes import FARGATE_SIZES, find_memory_problems
+from aether_infra.cluster.cluster import DATA_PATH, USER_ID, spread
+from aether_infra.cluster.sizes import heap_for_memory, memory_for_heap
+from aether_infra.cluster.tags import Role, node_tags
+from aether_infra.config.checks import number, string
+from aether_infra.config.cloud import ScalingConfig, ShutdownConfig
+from aether_infra.config.section import Architecture
+from aether_infra.terraform.arguments import check_argument, check_items, find_references, reject
+from aether_infra.terraform.cluster_construct import ComputeType
+from aether_infra.terraform.protection import add_protection
+from aether_infra.terraform.replacement import takeover_settings
+from aether_infra.terraform.roles import assign_role
+from aether_infra.terraform.signature import validated
+from aether_infra.terraform.strings import encode_json
+
+MAX_GRACE_PERIOD_SECONDS: Final = 2_147_483_647
+"""Source: https://docs.aws.amazon.com/AmazonECS/latest/APIReference/API_CreateService.html (as of 2026-11)."""
+
+
+class FargateCluster(AwsCluster):
+    """An Aether cluster on ECS Fargate.
+
+    Each core node is an ECS service with one task, so that it keeps its node id, host name and availability zone.
+    Terraform updates these services one at a time to preserve the quorum. Workers share one autoscaled service.
+
+    Args:
+        image: image of the nodes, such as `ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha`. Pin a version or a digest,
+            so that all nodes run the same release.
+        heap_mib: maximum Java heap of a node, in MiB; default: 1536.
+        secrets: environment variables of the nodes, each with the ARN of a Secrets Manager secret or SSM parameter.
+        cpu: CPU of a node; 1024 units are one vCPU.
+        memory_mib: memory of a node, in MiB; default: the smallest Fargate size that fits the heap.
+        architecture: CPU architecture of the image.
+        spot: whether workers use spot capacity. Core nodes never do.
+        scaling: autoscaling settings for the workers; None if the runtime manager scales them.
+        shutdown: timeouts for a graceful shutdown.
+        container_insights: level of detail of the CloudWatch task metrics; default: `enabled`.
+        execute_command: whether to enable ECS Exec. The CLI needs it to tunnel to a private management API. It also
+            lets principals with `ecs:ExecuteCommand` open a shell in a task.
+        ecs_cluster: an existing ECS cluster or its name; default: a new one. In an existing one, service names are
+            prefixed with the Aether cluster's name, and `spot` requires the `FARGATE_SPOT` capacity provider.
+        logs: log group of the nodes; default: a new one with 30 days of retention.
+        file_system: file system for the core nodes' data, including deployed applications; default: a new one. With
+            False, nodes use ephemeral storage, and the applications are lost if all core nodes stop.
+        shared: other arguments, such as `network` and `core_nodes`: see `AwsCluster` and `ClusterConstruct`.
+
+    Attributes:
+        services: the ECS services of the core nodes, by node id.
+        worker_service: the ECS service of the workers; None if the cluster allows no workers. Without `scaling`, it
+            only holds workers that predate the runtime manager, until the manager stops them.
+        task_role: the IAM role that applications use. `grant` adds permissions to it.
+
+    Raises:
+        ValueError: an argument is invalid.
+    """
+
+    _COMPUTE_TYPE = ComputeType("aws", "fargate", on_kubernetes=False)
+
+    @validated(extends=AwsCluster, former_names={"cpu_units": "cpu"})
+    def __init__(
+        self,
+        scope: Construct,
+        id_: str,
+        *,
+        image: str,
+        heap_mib: int | None = None,
+        secrets: Mapping[str, str] | None = None,
+        cpu: int = 1024,
+        memory_mib: int | None = None,
+        architecture: Architecture = "x86_64",
+        spot: bool = DEFAULTS.spot,
+        scaling: ScalingConfig | None = ScalingConfig(),  # noqa: B008 - frozen
+        shutdown: ShutdownConfig = ShutdownConfig(),  # noqa: B008 - frozen
+        container_insights: ContainerInsights | None = None,
+        execute_command: bool = DEFAULTS.execute_command,
+        ecs_cluster: EcsCluster | DataAwsEcsCluster | str | None = None,
+        logs: Logs | None = None,
+        file_system: FileSystem | bool | None = None,
+        **shared: Unpack[AwsArguments],
+    ) -> None:
+        problems = [
+            *_find_size_problems(cpu, memory_mib),
+            *_find_conflicts(ecs_cluster, container_insights, file_system),
+        ]
+        data_network = file_system.network if isinstance(file_system, FileSystem) else None
+        super().__init__(
+            scope,
+            id_,
+            image,
+            heap_mib=heap_mib,
+            secrets=secrets,
+            problems=problems,
+            data_network=data_network,
+            **shared,
+        )
+        self.cpu_units = cpu
+        self._has_memory_argument = bool(memory_mib)
+        self.memory_mib = memory_mib or _task_memory_mib(cpu, self.cluster.heap_mib)
+        self._check_heap(memory_mib, "memory_mib")
+        self.architecture = architecture
+        self.execute_command = execute_command
+        self.stop_timeout_seconds = shutdown.stop_timeout_seconds
+        self.service_prefix = f"{self.cluster.name}-" if ecs_cluster else ""
+        """Prefix of the ECS service names; empty unless the ECS cluster is shared."""
+        self.logs, self.secrets = self._add_logs_and_secrets(logs, secrets)
+        self._add_access(shutdown.deregistration_delay_seconds, "ip")
+        self._add_endpoints()
+        self.file_system = self._add_file_system(given=file_system)
+        self._add_roles()
+        self.ecs_cluster = ecs = self._add_ecs_cluster(ecs_cluster, container_insights)
+        is_resource = isinstance(ecs, TerraformResource)  # It may come from the team's own bindings.
+        self.ecs_cluster_name = ecs.get_string_attribute("name" if is_resource else "cluster_name")
+        self.domain = self._add_private_domain(shutdown.dns_ttl_seconds)
+        self.peers = self._list_peers(self.domain)
+        self.rollout_gate = self._add_rollout_gate()
+        self._add_nodes(scaling, spot=spot)
+        self._finish(ecs_cluster, logs, self.file_system)
+
+    @validated()
+    def add_sidecar(
+        self,
+        name: str,
+        *,
+        image: str,
+        command: Sequence[str] = (),
+        environment: Mapping[str, str] | None = None,
+        secrets: Mapping[str, str] | None = None,
+        memory_mib: int | None = None,
+    ) -> None:
+        """Add a sidecar container to each node. They reach each other on `localhost` and share the task role.
+
+        ECS restarts a sidecar that exits, and keeps the node running.
+
+        Args:
+            name: name of the container, such as `otel`.
+            image: its image.
+            command: replaces the image's `CMD`.
+            environment: its environment variables.
+            secrets: additional variables, each with the ARN of a Secrets Manager secret or SSM parameter.
+            memory_mib: its memory limit. The task size grows to fit it, unless you set the cluster's `memory_mib`.
+
+        Raises:
+            ValueError: an argument is invalid, the name is taken, or the task has too little memory.
+        """
+        reject(find_references(name=name, memory_mib=memory_mib))
+        check_argument("name", name, string(r"[A-Za-z0-9][\w-]{0,62}", "letters, digits, _ and -", "otel"))
+        check_argument("memory_mib", memory_mib or 6, number(6, 122880, "MiB"))
+        check_items("secrets", secrets, AwsConfig.secret_reference)
+        if name in {"aether", *self._sidecars}:
+            raise ValueError(f"the tasks already have a container {name!r}: use another name")
+        TASK_CONTAINERS.enforce(f"sidecar {name}", len(["aether", *self._sidecars, name]))
+        if memory_mib:
+            self._make_room(memory_mib)
+        self._sidecars[name] = {
+            **container(name, image, environment or {}, secrets or {}),
+            **({"command": list(command)} if command else {}),
+            **({"memory": memory_mib} if memory_mib else {}),
+            "essential": False,
+            "restartPolicy": {"enabled": True},
+        }
+        statements = [
+            *self.registry.pull_statements(image, self),
+            *read_statements(secrets or {}, scope=self),
+        ]
+        self.execution_role.add_policy(f"sidecar-{name}", statements)
+        self.execution_role.retain(statements)
+        self._start_after(self.execution_role.policies[-1])
+        for node_id, definition in self._task_definitions.items():
+            definition.container_definitions = self._containers(node_id)
+            definition.memory = str(self.memory_mib)
+
+    def _make_room(self, sidecar_mib: int) -> None:
+        """Grow the tasks until one more sidecar fits."""
+        if Token.is_unresolved(self.memory_mib):
+            return
+        reserved = sidecar_mib + sum(each.get("memory", 0) for each in self._sidecars.values())
+        needed = memory_for_heap(int(self.cluster.heap_mib)) + reserved
+        if needed > self.memory_mib:
+            larger = [size for size in FARGATE_SIZES.get(self.cpu_units, ()) if size >= needed]
+            if self._has_memory_argument or not larger:
+                raise ValueError(
+                    f"node and sidecars need {needed} MiB: raise the cluster's memory_mib or cpu"
+                )
+            self.memory_mib = larger[0]
+
+    @property
+    def core_metrics(self) -> dict[str, Metric]:
+        """A metric of each core node, for alarms."""
+        return {node_id: self._metric(service) for node_id, service in self.services.items()}
+
+    def _metric(self, service: EcsService) -> Metric:
+        dimensions = {"ClusterName": self.ecs_cluster_name, "ServiceName": service.name}
+        return Metric(namespace="AWS/ECS", dimensions=dimensions)
+
+    @property
+    def manager_settings(self) -> dict[str, Any]:
+        """The runtime manager's settings for this cluster."""
+        workers = self.worker_task_definition
+        return {
+            "ecs_cluster_arn": self.ecs_cluster.arn,
+            "worker_task_definition_arn": workers.arn if workers else None,
+            "worker_capacity_provider": self.worker_provider if workers else None,
+            **({"ecs_service_prefix": self.service_prefix} if self.service_prefix else {}),
+            **self._takeover,
+        }
+
+    def _add_endpoints(self) -> None:
+        self.network.add_endpoints("ecr.api", "ecr.dkr", "logs", "secretsmanager", "ssm")
+        if self.execute_command:
+            self.network.add_endpoints("ssmmessages")
+
+    def _add_file_system(self, *, given: FileSystem | bool | None) -> FileSystem | None:
+        if given is None or given is True:
+            name = f"{self.cluster.name}-data"
+            return FileSystem(
+                self,
+                "data",
+                name=name,
+                network=self.network,
+                kms_key_arn=self.kms_key_arn,
+                protect=self.protect,
+            )
+        return given or None
+
+    def _add_ecs_cluster(
+        self, given: EcsCluster | DataAwsEcsCluster | str | None, container_insights: ContainerInsights | None
+    ) -> EcsCluster | DataAwsEcsCluster:
+        if isinstance(given, str):
+            return DataAwsEcsCluster(self, "ecs-cluster", cluster_name=given)
+        return given or EcsCluster(
+            self,
+            "Resource",
+            name=f"aether-{self.cluster.name}",
+            setting=[
+                EcsClusterSetting(
+                    name="containerInsights", value=container_insights or DEFAULTS.container_insights
+                )
+            ],
+            # ECS would silently adopt an existing cluster of this name. Creating the log group first fails instead.
+            depends_on=[self.logs.log_group],
+        )
+
+    def _add_nodes(self, scaling: ScalingConfig | None, *, spot: bool) -> None:
+        """Add a service for each core node, and then one for the workers."""
+        self._sidecars: dict[str, dict[str, Any]] = {}
+        self._task_definitions: dict[str | None, EcsTaskDefinition] = {}
+        self.services: dict[str, EcsService] = {}
+        joined = self._add_core_nodes()
+        self.worker_task_definition: EcsTaskDefinition | None = None
+        self.worker_service: EcsService | None = None
+        self._takeover: Mapping[str, Any] = {}
+        if self.cluster.can_grow:
+            self.worker_provider = "FARGATE_SPOT" if spot else "FARGATE"
+            self._add_workers(joined, scaling)
+
+    def _add_roles(self) -> None:
+        cluster = self.cluster
+        # ECS uses the execution role to start tasks. Applications use the task role.
+        self.execution_role = ServiceRole(
+            self, "execution-role", name=f"{cluster.name}-execution", service="ecs-tasks.amazonaws.com"
+        )
+        pull = self.registry.pull_statements(self.image, self)
+        read = self.secrets.read_statements
+        self.execution_role.add_policy("start-tasks", [*pull, *self.logs.write_statements, *read])
+        self.execution_role.retain([*pull, *read])
+        self.task_role = self._application_role = ServiceRole(
+            self, "task-role", name=f"{cluster.name}-task", service="ecs-tasks.amazonaws.com"
+        )
+        if self.execute_command:
+            allow_exec(self.task_role, self.logs)
+        if file_system := self.file_system:
+            self.task_role.add_policy("mount-file-system", [file_system.mount_statement])
+            self.access.security_group.allow_to(file_system.security_group, port=NFS_PORT)
+
+    def _add_rollout_gate(self) -> RolloutGate:
+        gate = RolloutGate(
+            self,
+            "rollout-gate",
+            name=self.cluster.name,
+            ecs_cluster=self.ecs_cluster,
+            service_names=[self.service_prefix + node_id for node_id in self.cluster.node_ids],
+            logs=self.logs,
+        )
+        gate.allow_updates([self.execution_role, self.task_role])
+        if (
+            not self.cluster.release.fresh_ids
+        ):  # in releases with fresh ids, a replaced core node cannot rejoin
+            gate.replace_retired_tasks()
+        return gate
+
+    def _add_core_nodes(self) -> list[ITerraformDependable]:
+        """Add the core nodes' services, and return the rollout gate invocation that waits for the last one."""
+        cluster = self.cluster
+        dependencies: list[ITerraformDependable] = [*self.execution_role.policies, *self.task_role.policies]
+        dependencies += [
+            *self.access.listeners,
+            *self.network.private_routes,
+            *self.access.security_group.rules,
+        ]
+        if self.file_system:
+            dependencies += [*self.file_system.mount_targets, *self.file_system.security_group.rules]
+        for node_id, subnet_id in spread(cluster.node_ids, self.network.private_subnet_ids).items():
+            self.services[node_id] = self._add_core_node(node_id, subnet_id)
+        first, *_, last = self.rollout_gate.order_updates(
+            self.services, cluster=cluster, security_group=self.access.security_group, after=dependencies
+        )
+        self._first_nodes += [first, self.services[cluster.node_ids[0]]]
+        self.execution_role.retain(until=[last])
+        return [last]
+
+    def _add_core_node(self, node_id: str, subnet_id: str) -> EcsService:
+        scope = Construct(self, node_id)
+        service = self._add_service(
+            scope,
+            node_id,
+            [subnet_id],
+            self.access.core_targets,
+            task_definition=self._add_task_definition(scope, node_id).arn,
+            launch_type="FARGATE",
+            desired_count=1,
+            # Stop the old task before the new one starts: two tasks must never share a node id.
+            deployment_minimum_healthy_percent=0,
+            deployment_maximum_percent=100,
+            availability_zone_rebalancing="DISABLED",
+            service_registries={"registry_arn": self.domain.add_host(node_id).arn},
+        )
+        add_protection(service, protect=self.protect and not self.cluster.is_retiring(node_id))
+        assign_role(service, node_id)
+        return service
+
+    def _add_workers(
+        self, dependencies: Sequence[ITerraformDependable], scaling: ScalingConfig | None
+    ) -> None:
+        SERVICE_SUBNETS.enforce("private_subnet_ids", len(self.network.zones))
+        scope = Construct(self, "workers")
+        if not self.service_prefix:  # on an existing ECS cluster, this would overwrite its capacity providers
+            providers = EcsClusterCapacityProviders(
+                scope,
+                "capacity-providers",
+                cluster_name=self.ecs_cluster_name,
+                capacity_providers=["FARGATE", "FARGATE_SPOT"],
+                # ECS creates its service-linked role some time after an account's first cluster. The provider waits for
+                # the role when it creates a service, but not here.
+                depends_on=dependencies,
+            )
+            dependencies = [*dependencies, providers]
+        strategy = [EcsServiceCapacityProviderStrategy(capacity_provider=self.worker_provider, weight=1)]
+        has_provider = not self.service_prefix or self.worker_provider == "FARGATE_SPOT"
+        self.worker_task_definition = self._add_task_definition(scope, None)
+        self.worker_service = self._add_service(
+            scope,
+            None,
+            self.network.private_subnet_ids,
+            self.access.worker_targets,
+            task_definition=self.worker_task_definition.arn,
+            capacity_provider_strategy=strategy if has_provider else None,
+            launch_type=None if has_provider else "FARGATE",
+            force_new_deployment=True,  # without it, the provider rejects a change of strategy
+            desired_count=self.cluster.min_workers if scaling else 0,
+            # The number of workers changes at run time. Terraform must not reset it.
+            lifecycle=TerraformResourceLifecycle(ignore_changes=["desired_count"]),
+            depends_on=dependencies,
+        )
+        self.execution_role.retain(until=[self.worker_service])
+        if scaling:
+            self._scale_workers(self.worker_service, scaling)
+        else:
+            self._takeover = takeover_settings(self.worker_service.name)
+
+    def _add_service(
+        self,
+        scope: Construct,
+        node_id: str | None,
+        subnet_ids: Sequence[str],
+        target_groups: Mapping[int, LbTargetGroup],
+        **settings: Any,
+    ) -> EcsService:
+        """Add an ECS service. Without `node_id`, its tasks are workers."""
+        return EcsService(
+            scope,
+            "Resource",
+            name=self.service_prefix + (node_id or "workers"),
+            cluster=self.ecs_cluster.id,
+            # After a failed first deployment, the circuit breaker stops launching tasks. The rollout gate retries only
+            # core nodes, so workers do without the breaker; if new workers fail, the old ones keep running.
+            deployment_circuit_breaker={"enable": bool(node_id), "rollback": bool(node_id)},
+            network_configuration={
+                "subnets": list(subnet_ids),
+                "security_groups": [self.access.security_group.id],
+            },
+            load_balancer=[
+                EcsServiceLoadBalancer(
+                    target_group_arn=target_group.arn, container_name="aether", container_port=port
+                )
+                for port, target_group in target_groups.items()
+            ]
+            or None,
+            # Health checks fail when the quorum is lost, but ECS must not replace the nodes: they hold the cluster's
+            # state. The node supervisor restarts a node when necessary.
+            health_check_grace_period_seconds=MAX_GRACE_PERIOD_SECONDS if target_groups else None,
+            enable_execute_command=self.execute_command,
+            propagate_tags="SERVICE",
+            tags=self._tags(node_id),
+            **settings,
+        )
+
+    def _tags(self, node_id: str | None) -> dict[str, str]:
+        cluster = self.cluster
+        role: Role = "core" if node_id else "worker"
+        return node_tags(cluster.name, role, cluster_port=cluster.ports.cluster, node_id=node_id)
+
+    def _add_task_definition(self, scope: Construct, node_id: str | None) -> EcsTaskDefinition:
+        """Add the task definition of a core node, or without `node_id` that of the workers."""
+        volumes = (
+            [self.file_system.add_volume(node_id, user_id=USER_ID)] if self.file_system and node_id else []
+        )
+        self._task_definitions[node_id] = EcsTaskDefinition(
+            scope,
+            "task-definition",
+            family=f"{self.cluster.name}-{node_id or 'workers'}",
+            requires_compatibilities=["FARGATE"],
+            network_mode="awsvpc",
+            cpu=str(self.cpu_units),
+            memory=str(self.memory_mib),
+            runtime_platform=runtime_platform(self.architecture),
+            execution_role_arn=self.execution_role.arn,
+            task_role_arn=self.task_role.arn,
+            container_definitions=self._containers(node_id),
+            volume=volumes or None,
+            skip_destroy=True,  # ECS rolls a failed deployment back to the previous revision
+            tags=self._tags(node_id),
+        )
+        return self._task_definitions[node_id]
+
+    def _containers(self, node_id: str | None) -> str:
+        logging = log_configuration(self, self.logs, node_id or "workers")
+        containers = [each | logging for each in (self._container(node_id), *self._sidecars.values())]
+        if needs_compression(self.cluster, self.secrets.references, containers):
+            containers[0]["command"] = self.cluster.compressed_start_command[1:]
+            check_task_size(self, containers)
+        return encode_json(containers)
+
+    def _container(self, node_id: str | None) -> dict[str, Any]:
+        """The container definition of a core node, or without `node_id` that of a worker."""
+        cluster = self.cluster
+        executable, *arguments = cluster.start_command
+        environment = cluster.environment(self.peers, node_id)
+        # The container's cgroup does not show the task's limit, which the supervisor needs for its CPU metric.
+        environment["AETHER_INFRA_CPU_UNITS"] = str(self.cpu_units)
+        return {
+            **container("aether", self.image, environment, self.secrets.references),
+            **(EXEC_LABEL if self.execute_command else {}),
+            "essential": True,
+            "user": str(USER_ID),
+            "entryPoint": [executable],
+            "command": arguments,
+            "portMappings": [
+                {"containerPort": port} for port in (cluster.ports.application, cluster.ports.management)
+            ],
+            # Healthy means that the node has joined the cluster. The rollout gate waits for it.
+            "healthCheck": {
+                "command": ["CMD", *cluster.joined_command],
+                "interval": 10,
+                "timeout": 5,
+                "retries": 10,
+                "startPeriod": 300,
+            },
+            "mountPoints": [{"sourceVolume": node_id, "containerPath": DATA_PATH}]
+            if self.file_system and node_id
+            else [],
+            "stopTimeout": self.stop_timeout_seconds,
+            "linuxParameters": {"initProcessEnabled": True},
+            "ulimits": [{"name": "nofile", "softLimit": 65536, "hardLimit": 65536}],
+        }
+
+    def _scale_workers(self, service: EcsService, scaling: ScalingConfig) -> None:
+        """Scale on the average CPU utilization of the workers, and of the core nodes if workers can relieve them."""
+        core_metrics = self.core_metrics if self.cluster.release.workers_run_slices else {}
+        scope = Construct(service, "scaling")
+        target = AppautoscalingTarget(
+            scope,
+            "target",
+            service_namespace="ecs",
+            resource_id=f"service/{self.ecs_cluster_name}/{service.name}",
+            scalable_dimension="ecs:service:DesiredCount",
+            min_capacity=self.cluster.min_workers,
+            max_capacity=self.cluster.max_workers,
+        )
+        AppautoscalingPolicy(
+            scope,
+            "policy",
+            name="cpu",
+            policy_type="TargetTrackingScaling",
+            service_namespace=target.service_namespace,
+            resource_id=target.resource_id,
+            scalable_dimension=target.scalable_dimension,
+            target_tracking_scaling_policy_configuration={
+                "target_value": scaling.cpu_target_percent,
+                "scale_out_cooldown": scaling.scale_out_cooldown_seconds,
+                "scale_in_cooldown": scaling.scale_in_cooldown_seconds,
+                "customized_metric_specification": average_cpu(
+                    {**core_metrics, "workers": self._metric(service)}
+                ),
+            },
+        )
+
+
+def _find_conflicts(
+    ecs_cluster: object, container_insights: str | None, file_system: object
+) -> Iterator[str]:
+    if ecs_cluster and container_insights:
+        yield "container_insights has no effect with ecs_cluster=: set it on that ECS cluster"
+    if isinstance(file_system, FileSystem) and file_system.node.try_find_child("node-1"):
+        yield "file_system holds the data of another cluster: give each cluster its own"
+
+
+def _find_size_problems(cpu_units: int | float, memory_mib: int | float | None) -> Iterator[str]:  # noqa: PYI041 - they differ
+    """Yield a problem if Fargate has no such task size. A reference is a float, and passes."""
+    if not isinstance(cpu_units, int):
+        return
+    if cpu_units not in FARGATE_SIZES:
+        yield f"cpu must be one of {list(FARGATE_SIZES)}; got {cpu_units}"
+    elif isinstance(memory_mib, int):
+        yield from find_memory_problems(cpu_units, memory_mib)
+
+
+def _task_memory_mib(cpu_units: int, heap_mib: int | str) -> int:
+    """The memory of the smallest Fargate task that fits a Java heap."""
+    if cpu_units not in FARGATE_SIZES:
+        raise ValueError("cpu must be known at synthesis, unless you pass memory_mib")
+    if not isinstance(heap_mib, int):
+        raise ValueError(f"heap_mib must be a number of MiB on Fargate; got {heap_mib!r}")  # noqa: TRY004
+    sizes = FARGATE_SIZES[cpu_units]
+    for memory_mib in sizes:
+        if memory_mib >= memory_for_heap(heap_mib):
+            return memory_mib
+    raise ValueError(
+        f"heap_mib must be at most {heap_for_memory(sizes[-1])} with cpu={cpu_units}; got {heap_mib}"
+    )

@@ -1,0 +1,324 @@
+"""IAM roles and policies."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Sequence
+from typing import Any, Final, Literal
+
+from attrs import evolve, frozen
+from cdktf import Annotations, ITerraformDependable, TerraformResource
+from cdktf_cdktf_provider_aws.data_aws_iam_policy_document import (
+    DataAwsIamPolicyDocument,
+    DataAwsIamPolicyDocumentStatement,
+    DataAwsIamPolicyDocumentStatementCondition,
+    DataAwsIamPolicyDocumentStatementPrincipals,
+)
+from cdktf_cdktf_provider_aws.iam_role import IamRole
+from cdktf_cdktf_provider_aws.iam_role_policy import IamRolePolicy
+from cdktf_cdktf_provider_aws.iam_role_policy_attachment import IamRolePolicyAttachment
+from constructs import Construct
+
+from aether_infra.aws.constructs.account import account_id, partition
+from aether_infra.aws.limits import INLINE_POLICIES
+from aether_infra.cluster.markers import RETAINED_POLICY
+from aether_infra.cluster.names import contains_token, resource_name
+from aether_infra.terraform.arguments import find_references, is_unknown, reject
+from aether_infra.terraform.stable_id import stable_id
+from aether_infra.terraform.strings import TOKEN
+from aether_infra.terraform.tree import once_per_construct
+
+TYPICAL_ARN_LENGTH: Final = 50
+
+
+@frozen
+class Condition:
+    """A condition of an IAM statement."""
+
+    test: str
+    """The operator, such as `StringEquals`."""
+    variable: str
+    """The context key, such as `aws:SourceAccount`."""
+    values: Sequence[str]
+    """The values, one of which must match."""
+
+
+@frozen
+class Statement:
+    """An IAM statement."""
+
+    sid: str
+    """The statement id, in letters and digits."""
+    actions: Sequence[str]
+    """Actions, such as `ecr:BatchGetImage`."""
+    resources: Sequence[str] = ()
+    """ARNs; empty in the trust policy of a role."""
+    conditions: Sequence[Condition] = ()
+    """Conditions, all of which must hold."""
+    effect: Literal["Allow", "Deny"] = "Allow"
+    services: Sequence[str] = ()
+    """Service principals, such as `ecs-tasks.amazonaws.com`, in trust policies and bucket policies."""
+    everyone: bool = False
+    """Whether the principal is `*`. Use it with `Deny`."""
+
+
+def policy_document(scope: Construct, id_: str, statements: Iterable[Statement]) -> str:
+    """Create a policy document, and return its JSON."""
+    return DataAwsIamPolicyDocument(scope, id_, statement=list(map(_render, statements))).json
+
+
+def _render(statement: Statement) -> DataAwsIamPolicyDocumentStatement:
+    type_, identifiers = ("*", ["*"]) if statement.everyone else ("Service", list(statement.services))
+    principals = DataAwsIamPolicyDocumentStatementPrincipals(type=type_, identifiers=identifiers)
+    conditions = [
+        DataAwsIamPolicyDocumentStatementCondition(
+            test=each.test, variable=each.variable, values=list(each.values)
+        )
+        for each in statement.conditions
+    ]
+    return DataAwsIamPolicyDocumentStatement(
+        sid=statement.sid,
+        effect=statement.effect,
+        actions=list(statement.actions),
+        resources=list(statement.resources) or None,
+        principals=[principals] if identifiers else None,
+        condition=conditions or None,
+    )
+
+
+def _estimate_size(statements: Iterable[Statement]) -> int:
+    """Overestimate the characters of a policy. A list that is unknown until apply can have any size."""
+
+    def size(value: str) -> int:
+        return (
+            INLINE_POLICIES.maximum if is_unknown([value]) else len(value) + 3 + 100 * contains_token(value)
+        )
+
+    return 50 + sum(
+        60 + 120 * len(each.conditions) + sum(map(size, [each.sid, *each.actions, *each.resources]))
+        for each in statements
+    )
+
+
+def _measure_size(statements: Iterable[Statement], *, unknown_length: int) -> int:
+    """The characters of a policy as IAM counts them, if each value that is unknown until apply has a given length."""
+
+    def encode(values: Sequence[str]) -> str | list[str]:
+        texts = ["x" * unknown_length if is_unknown([each]) else each for each in set(values)]
+        texts = [TOKEN.sub("x" * unknown_length, each) for each in texts]
+        return texts[0] if len(texts) == 1 else texts
+
+    encoded = []
+    for statement in statements:
+        fields: dict[str, Any] = {"Sid": statement.sid, "Effect": statement.effect}
+        fields |= {"Action": encode(statement.actions), "Resource": encode(statement.resources)}
+        for each in statement.conditions:
+            fields.setdefault("Condition", {}).setdefault(each.test, {})[each.variable] = encode(each.values)
+        encoded.append(fields)
+    return len(json.dumps({"Version": "2012-10-17", "Statement": encoded}, separators=(",", ":")))
+
+
+class ServiceRole(Construct):
+    """An IAM role that one AWS service assumes. It allows nothing until you add a policy.
+
+    Args:
+        name: prefix of its name, shortened to 37 characters. The provider adds a unique suffix.
+        service: the service that assumes it, such as `ecs-tasks.amazonaws.com`.
+        managed_policies: names of AWS managed policies, such as `AmazonEKSClusterPolicy`.
+
+    Attributes:
+        role: the IAM role.
+        arn: its ARN.
+        name: its name.
+        policies: its policies. A resource that uses the role must depend on them.
+    """
+
+    def __init__(
+        self, scope: Construct, id_: str, *, name: str, service: str, managed_policies: Sequence[str] = ()
+    ) -> None:
+        reject(find_references(managed_policies=managed_policies))
+        super().__init__(scope, id_)
+        # The condition prevents confused deputy attacks. EC2 does not set `aws:SourceAccount`.
+        same_account = Condition("StringEquals", "aws:SourceAccount", [account_id(self)])
+        principal = service
+        if service == "ec2.amazonaws.com":
+            # Source: https://docs.amazonaws.cn/en_us/eks/latest/userguide/create-node-role.html (as of 2026-11).
+            principal = f'${{{partition(self)} == "aws-cn" ? "{service}.cn" : "{service}"}}'
+        assume_role = Statement(
+            "AssumeRole",
+            ["sts:AssumeRole", *(["sts:TagSession"] if service.startswith("pods.eks.") else [])],
+            services=[principal],
+            conditions=[] if service.startswith(("ec2.", "eks.")) else [same_account],
+        )
+        self.role = IamRole(
+            self,
+            "Resource",
+            name_prefix=f"{resource_name(name, limit=37)}-",
+            assume_role_policy=policy_document(self, "trust-policy", [assume_role]),
+        )
+        self.arn = self.role.arn
+        self.name = self.role.name
+        self._grants: list[Statement] = []
+        self._inline: dict[str, Sequence[Statement]] = {}
+        self._has_size_warning = False
+        self._retained: list[Statement] = []
+        self._rollout: list[ITerraformDependable] = []
+        self.policies: list[IamRolePolicy | IamRolePolicyAttachment] = [
+            IamRolePolicyAttachment(
+                self,
+                policy.rpartition("/")[2],
+                role=self.role.name,
+                policy_arn=f"arn:{partition(self)}:iam::aws:policy/{policy}",
+            )
+            for policy in managed_policies
+        ]
+
+    def add_policy(self, name: str, statements: Sequence[Statement]) -> None:
+        """Add an inline policy.
+
+        Args:
+            name: name of the inline policy, such as `read-orders-bucket`.
+            statements: the IAM statements. If there are none, no policy is created.
+        """
+        if statements:
+            document = policy_document(self, f"{name}-document", statements)
+            self.policies.append(IamRolePolicy(self, name, name=name, role=self.role.name, policy=document))
+            self._inline[name] = statements
+            self._check_size()
+            self._update_retained_policy()
+
+    def _check_size(self) -> None:
+        policies = self._inline.values()
+        likely = sum(_measure_size(each, unknown_length=TYPICAL_ARN_LENGTH) for each in policies)
+        if likely <= INLINE_POLICIES.maximum:
+            return
+        INLINE_POLICIES.enforce(
+            self.node.path, sum(_measure_size(each, unknown_length=1) for each in policies)
+        )
+        if not self._has_size_warning:
+            self._has_size_warning = True
+            Annotations.of(self).add_warning(
+                f"may need more than the {INLINE_POLICIES.maximum} {INLINE_POLICIES.unit} that AWS allows, "
+                f"depending on values that are unknown until apply ({INLINE_POLICIES.hint})"
+            )
+
+    def retain(
+        self, statements: Sequence[Statement] = (), *, until: Sequence[ITerraformDependable] = ()
+    ) -> None:
+        """Copy statements into a policy that changes only after a rollout, if the role has room for it.
+
+        The other policies change before the nodes do. The copy lets nodes with the previous settings start meanwhile.
+
+        Args:
+            statements: statements of another policy, which nodes need to start.
+            until: the resources that complete the rollout, in addition to those of earlier calls.
+        """
+        self._retained += statements
+        self._rollout += until
+        self._update_retained_policy()
+
+    def _update_retained_policy(self) -> None:
+        document_id = f"{RETAINED_POLICY}-document"
+        if not (self._retained and self._rollout):
+            return
+        self.node.try_remove_child(RETAINED_POLICY)
+        self.node.try_remove_child(document_id)
+        copies = [evolve(each, sid=f"{each.sid}{index}") for index, each in enumerate(self._retained, 1)]
+        if sum(map(_estimate_size, [*self._inline.values(), copies])) <= INLINE_POLICIES.maximum:
+            IamRolePolicy(
+                self,
+                RETAINED_POLICY,
+                name=RETAINED_POLICY,
+                role=self.role.name,
+                policy=policy_document(self, document_id, copies),
+                depends_on=self._rollout,
+            )
+
+    def grant(self, actions: Sequence[str], resources: Sequence[Construct | str]) -> TerraformResource:
+        """Allow actions on resources, as `AwsCluster.grant` describes. Returns the inline policy with all grants."""
+        _check_grant(actions, resources)
+        arns = [arn for each in resources for arn in _find_arns(each)]
+        if not self.node.try_find_child(id_ := stable_id(self, "grant", *actions, *resources)):
+            Construct(self, id_)  # records the call
+            for group in _separate_unknown_lists(arns):
+                self._grants.append(Statement(f"Grant{len(self._grants) + 1}", actions, group))
+        document: Any = self.node.try_find_child("grants-document")
+        if document:
+            self._check_size()
+            document.put_statement(list(map(_render, self._grants)))
+            self._update_retained_policy()
+        else:
+            self.add_policy("grants", self._grants)
+        return next(each for each in self.policies if each.node.id == "grants")
+
+
+def _check_grant(actions: Sequence[str], resources: Sequence[Construct | str]) -> None:
+    for name, items in (("actions", actions), ("resources", resources)):
+        if not isinstance(items, list | tuple) or not items:
+            raise ValueError(f"{name} must be a list with at least one item")
+    if wrong := [each for each in actions if ":" not in each and not contains_token(each)]:
+        raise ValueError(f"actions must be IAM actions such as 's3:GetObject'; got {wrong}")
+
+
+def _separate_unknown_lists(arns: Sequence[str]) -> list[list[str]]:
+    """Group ARNs by statement, because cdktf cannot join a list that is unknown until apply with other items."""
+    lists = [[arn] for arn in arns if is_unknown([arn])]
+    single = [arn for arn in arns if [arn] not in lists]
+    return [single, *lists] if single else lists
+
+
+def _find_arns(resource: Any) -> list[str]:
+    arn = resource if isinstance(resource, str) else getattr(resource, "arn", "")
+    if not (arn == "*" or arn.startswith("arn:") or contains_token(arn)):
+        got = resource.node.path if isinstance(resource, Construct) else repr(resource)
+        raise ValueError(f"resources must be ARNs, or resources that have one; got {got}")
+    return [arn, f"{arn}/*"] if getattr(resource, "terraform_resource_type", "") == "aws_s3_bucket" else [arn]
+
+
+def configure_roles(
+    scope: Construct, *, permissions_boundary_arn: str | None = None, path: str | None = None
+) -> None:
+    """Set the permissions boundary and the path of all IAM roles that a stack or construct already contains.
+
+    A role of your own keeps the path, boundary and lifecycle that you gave it.
+
+    Args:
+        scope: the stack or construct.
+        permissions_boundary_arn: the policy that limits the roles' permissions.
+        path: path of the roles and instance profiles, such as `/platform/`. Changing it replaces them.
+    """
+    resources: list[Any] = scope.node.find_all() if permissions_boundary_arn or path else []
+    for each in resources:
+        type_ = getattr(each, "terraform_resource_type", "") if isinstance(each, TerraformResource) else ""
+        if permissions_boundary_arn and type_ == "aws_iam_role":
+            _set_default(each, "permissions_boundary", permissions_boundary_arn)
+        if (
+            path
+            and type_ in {"aws_iam_role", "aws_iam_instance_profile"}
+            and _set_default(each, "path", path)
+        ):
+            _create_before_destroy(each)
+
+
+def _set_default(resource: TerraformResource, name: str, value: str) -> bool:
+    """Set an argument unless the team has, and return whether it was set."""
+    defaults = _defaults_of(resource)
+    if getattr(resource, f"{name}_input", None) not in {None, defaults.get(name)}:
+        return False
+    defaults[name] = value
+    setattr(resource, name, value)
+    return True
+
+
+@once_per_construct
+def _defaults_of(_resource: TerraformResource) -> dict[str, str]:
+    """The arguments that `configure_roles` has set, and that a later call can therefore change."""
+    return {}
+
+
+def _create_before_destroy(resource: TerraformResource) -> None:
+    """Let running nodes keep the old role until they are replaced. Two roles cannot share a fixed name."""
+    lifecycle = resource.lifecycle
+    is_chosen = lifecycle is not None and lifecycle.create_before_destroy is not None
+    if not is_chosen and not getattr(resource, "name_input", None):
+        resource.add_override("lifecycle.create_before_destroy", value=True)

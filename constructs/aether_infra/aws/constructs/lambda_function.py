@@ -1,0 +1,65 @@
+"""Lambda functions whose code is a module of this package."""
+
+from __future__ import annotations
+
+import atexit
+import zipfile
+from collections.abc import Sequence
+from pathlib import Path
+from shutil import rmtree
+from tempfile import mkdtemp
+
+from cdktf import AssetType, Fn, ITerraformDependable, TerraformAsset
+from cdktf_cdktf_provider_aws.lambda_function import LambdaFunction
+from constructs import Construct
+
+from aether_infra.aws.constructs.identity import ServiceRole
+from aether_infra.aws.constructs.logs import Logs
+from aether_infra.cluster.scripts import read_script, strip_python_comments
+
+
+def add_function(
+    scope: Construct,
+    module: str,
+    *,
+    name: str,
+    description: str,
+    role: ServiceRole,
+    logs: Logs,
+    depends_on: Sequence[ITerraformDependable] | None = None,
+) -> LambdaFunction:
+    """Add a function that runs the `handler` of a module, such as `rollout_gate`."""
+    code = TerraformAsset(scope, "code", path=_write_archive(module), type=AssetType.FILE)
+    return LambdaFunction(
+        scope,
+        "Resource",
+        function_name=name,
+        description=description,
+        role=role.arn,
+        runtime="python3.13",
+        handler=f"{module}.handler",
+        filename=code.path,
+        source_code_hash=Fn.filebase64sha256(code.path),
+        timeout=900,  # seconds, the maximum
+        logging_config={"log_format": "JSON", "log_group": logs.name},
+        depends_on=depends_on,
+    )
+
+
+def _write_archive(module: str) -> str:
+    """Write a module and the rule to a reproducible, temporary ZIP file, which cdktf copies at synthesis."""
+    directory = mkdtemp(prefix="aether-")
+    atexit.register(rmtree, directory, ignore_errors=True)
+    archive = Path(directory, f"{module.replace('_', '-')}.zip")
+    sources = {
+        f"{module}.py": read_script(f"{module}.py", "aether_infra.aws.deployed"),
+        "aether_infra/__init__.py": "",
+        "aether_infra/cluster/__init__.py": "",
+        "aether_infra/cluster/quorum.py": read_script("quorum.py"),
+    }
+    with zipfile.ZipFile(archive, "w") as file:
+        for path, source in sources.items():
+            entry = zipfile.ZipInfo(path)  # dated 1980
+            entry.create_system, entry.external_attr = 3, 0o644 << 16  # readable by Lambda's user
+            file.writestr(entry, strip_python_comments(source))
+    return str(archive)

@@ -1,0 +1,227 @@
+"""Metrics and alarms of a cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from functools import partial
+from typing import Any, Final, Unpack
+
+from attrs import evolve, frozen
+from cdktf import TerraformStack
+from cdktf_cdktf_provider_aws.cloudwatch_metric_alarm import (
+    CloudwatchMetricAlarm,
+    CloudwatchMetricAlarmMetricQuery,
+)
+from constructs import Construct
+
+from aether_infra.aws.constructs.access import NodeAccess
+from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.saturation import SATURATED_MINUTES, SATURATED_PERCENT, advise_scaling
+from aether_infra.terraform.component import Component, MetaArguments, provider_of
+from aether_infra.terraform.signature import validated
+
+PERIOD_SECONDS: Final = 60
+SHARE_OF_LIMIT: Final = {
+    "CPUUtilization": "CPUUtilization",
+    "pod_cpu_utilization": "pod_cpu_utilization_over_pod_limit",
+}
+"""For each CPU metric, the one that is relative to the vCPUs that a node may use, and not to those of a shared host."""
+
+
+@frozen(kw_only=True)
+class Metric:
+    """A CloudWatch metric of one core node. It has no data while the node is down."""
+
+    namespace: str
+    """The namespace, such as `AWS/ECS`."""
+    dimensions: Mapping[str, str]
+    """The dimensions that identify the node."""
+    name: str = "CPUUtilization"
+    """Name of the metric."""
+
+
+class Alarms(Component):
+    """Alarms for lost or saturated core nodes and failed requests.
+
+    A cluster creates these by default. If you create them yourself, yours replace the cluster's.
+
+    Args:
+        cluster: the cluster.
+        core_metrics: a metric for each core node; empty if the platform has none.
+        access: the cluster's `NodeAccess`, which has its load balancer.
+        topic_arn: SNS topic for ALARM and OK notifications; default: alarms are visible only in CloudWatch.
+        meta: `provider` and `depends_on`: see `Component`.
+
+    Attributes:
+        alarms: the alarms by name.
+    """
+
+    @validated(extends=Component)
+    def __init__(
+        self,
+        scope: Construct,
+        id_: str,
+        *,
+        cluster: AetherCluster,
+        core_metrics: Mapping[str, Metric],
+        access: NodeAccess,
+        topic_arn: str | None = None,
+        **meta: Unpack[MetaArguments],
+    ) -> None:
+        if default := access.default_alarms:  # both would manage alarms of the same names
+            default.node.scopes[-2].node.try_remove_child(default.node.id)
+            access.default_alarms = None
+        if TerraformStack.of(access) is TerraformStack.of(scope):
+            meta.setdefault("provider", provider_of(access))
+        super().__init__(scope, id_, **meta)
+        self.cluster = cluster
+        self.topics = [topic_arn] if topic_arn else None
+        self.alarms: dict[str, CloudwatchMetricAlarm] = {}
+        if core_metrics:
+            core = cluster.core_nodes
+            quorum = cluster.quorum
+            add = partial(self._add, metric_query=_count_running(core_metrics))
+            add("core-node-down", f"fewer than {core} core nodes are running", core, 5)
+            if quorum + 1 < core:
+                message = f"only {quorum} of {core} core nodes are running: one more failure loses the quorum"
+                add("majority-at-risk", message, quorum + 1, 3)
+            message = f"fewer than {quorum} of {core} core nodes are running: the cluster has lost its quorum"
+            add("majority-lost", message, quorum, 3)
+        if core_metrics and all(metric.name in SHARE_OF_LIMIT for metric in core_metrics.values()):
+            self._add_saturation_alarm(core_metrics)
+        if access.load_balancer:
+            self._add_request_alarms(access, access.load_balancer.load_balancer.arn_suffix)
+        self._finish(access)
+
+    def _add_saturation_alarm(self, core_metrics: Mapping[str, Metric]) -> None:
+        advice = advise_scaling(self.cluster.core_nodes)
+        metrics = {node: evolve(each, name=SHARE_OF_LIMIT[each.name]) for node, each in core_metrics.items()}
+        average = CloudwatchMetricAlarmMetricQuery(
+            id="average", label="average CPU utilization", expression=_average(metrics), return_data=True
+        )
+        self._add(
+            "core-nodes-saturated",
+            f"the core nodes use more than {SATURATED_PERCENT}% of their CPU. To add capacity, {advice}",
+            SATURATED_PERCENT,
+            SATURATED_MINUTES,
+            comparison_operator="GreaterThanThreshold",
+            treat_missing_data="notBreaching",
+            metric_query=[*_query_nodes(metrics, "Average"), average],
+        )
+
+    def _add_request_alarms(self, access: NodeAccess, load_balancer: str) -> None:
+        cluster = self.cluster
+        dimensions = {"LoadBalancer": load_balancer}
+        for target_group in access.worker_targets.values():
+            self._add(
+                "few-healthy-nodes",
+                f"fewer than {cluster.core_nodes} nodes can serve requests",
+                cluster.core_nodes,
+                5,
+                namespace="AWS/ApplicationELB",
+                metric_name="HealthyHostCount",
+                dimensions=dimensions | {"TargetGroup": target_group.arn_suffix},
+                statistic="Minimum",
+                period=PERIOD_SECONDS,
+            )
+        for name, metric_name in (
+            ("node-errors", "HTTPCode_Target_5XX_Count"),
+            ("load-balancer-errors", "HTTPCode_ELB_5XX_Count"),
+        ):
+            self._add(
+                name,
+                "more than 10 requests a minute fail with status 5xx",
+                10,
+                3,
+                comparison_operator="GreaterThanThreshold",
+                treat_missing_data="notBreaching",
+                namespace="AWS/ApplicationELB",
+                metric_name=metric_name,
+                dimensions=dimensions,
+                statistic="Sum",
+                period=PERIOD_SECONDS,
+            )
+
+    def _add(self, name: str, message: str, threshold: int, minutes: int, **settings: Any) -> None:
+        """Add an alarm. By default, it fires when the metric is missing or below the threshold for `minutes`."""
+        if self.cluster.release.fresh_ids and name in {"core-node-down", "few-healthy-nodes"}:
+            message += ". The cluster is degraded until you run aether-infra restart --all"
+        self.alarms[name] = CloudwatchMetricAlarm(
+            self,
+            name,
+            alarm_name=f"{self.cluster.name}-{name}",
+            alarm_description=f"Aether cluster {self.cluster.name}: {message}",
+            threshold=threshold,
+            evaluation_periods=minutes,
+            alarm_actions=self.topics,
+            ok_actions=self.topics,
+            **{"comparison_operator": "LessThanThreshold", "treat_missing_data": "breaching", **settings},
+        )
+
+
+def _query_id(node_id: str) -> str:
+    return node_id.replace("-", "_")
+
+
+def _query_nodes(metrics: Mapping[str, Metric], statistic: str) -> list[CloudwatchMetricAlarmMetricQuery]:
+    """A metric query for each node, as the input of an expression."""
+    return [
+        CloudwatchMetricAlarmMetricQuery(
+            id=_query_id(node_id),
+            label=node_id,
+            return_data=False,
+            metric={
+                "namespace": metric.namespace,
+                "metric_name": metric.name,
+                "dimensions": dict(metric.dimensions),
+                "period": PERIOD_SECONDS,
+                "stat": statistic,
+            },
+        )
+        for node_id, metric in metrics.items()
+    ]
+
+
+def _count_running(metrics: Mapping[str, Metric]) -> list[CloudwatchMetricAlarmMetricQuery]:
+    """Metric queries that count the nodes that report data."""
+    # `FILL` would turn a minute that has not been reported yet into "no node is up". Without it, such a minute has no
+    # data, and the alarm evaluates earlier ones. If none has data, that counts as breaching.
+    expression = _count_reporting(metrics)
+    total = CloudwatchMetricAlarmMetricQuery(
+        id="running", label="running core nodes", expression=expression, return_data=True
+    )
+    return [*_query_nodes(metrics, "SampleCount"), total]
+
+
+def _count_reporting(node_ids: Iterable[str]) -> str:
+    """An expression for the number of metrics that have a positive value."""
+    return f"SUM([{','.join(f'IF({_query_id(each)}>0,1,0)' for each in node_ids)}])"
+
+
+def _average(node_ids: Iterable[str]) -> str:
+    """An expression for the average of the metrics that have a value."""
+    # `AVG` counts a missing value as 0, such as that of a group without workers. Source:
+    # https://docs.aws.amazon.com/AmazonCloudWatch/latest/monitoring/using-metric-math.html (as of 2026-12).
+    return f"SUM(METRICS())/{_count_reporting(node_ids)}"
+
+
+def average_cpu(metrics: Mapping[str, Metric]) -> dict[str, Any]:
+    """A scaling policy's `customized_metric_specification` for the average CPU of nodes or groups."""
+    queries = [
+        {
+            "id": _query_id(node_id),
+            "returnData": False,
+            "metricStat": {
+                "stat": "Average",
+                "metric": {
+                    "namespace": metric.namespace,
+                    "metricName": metric.name,
+                    "dimensions": [
+                        {"name": name, "value": value} for name, value in metric.dimensions.items()
+                    ],
+                },
+            },
+        }
+        for node_id, metric in metrics.items()
+    ]
+    return {"metrics": [*queries, {"id": "average", "expression": _average(metrics), "returnData": True}]}

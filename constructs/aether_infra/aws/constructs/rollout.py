@@ -1,0 +1,153 @@
+"""The rollout gate, which makes Terraform update one core node at a time."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from cdktf import ITerraformDependable
+from cdktf_cdktf_provider_aws.cloudwatch_event_rule import CloudwatchEventRule
+from cdktf_cdktf_provider_aws.cloudwatch_event_target import CloudwatchEventTarget
+from cdktf_cdktf_provider_aws.data_aws_ecs_cluster import DataAwsEcsCluster
+from cdktf_cdktf_provider_aws.ecs_cluster import EcsCluster
+from cdktf_cdktf_provider_aws.ecs_service import EcsService
+from cdktf_cdktf_provider_aws.lambda_invocation import LambdaInvocation
+from cdktf_cdktf_provider_aws.lambda_permission import LambdaPermission
+from constructs import Construct
+
+from aether_infra.aws.constructs.account import account_id, partition, region
+from aether_infra.aws.constructs.identity import Condition, ServiceRole, Statement
+from aether_infra.aws.constructs.lambda_function import add_function
+from aether_infra.aws.constructs.logs import Logs
+from aether_infra.aws.constructs.rollout_order import RolloutOrder, copy_arguments
+from aether_infra.aws.constructs.security_group import SecurityGroup
+from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.terraform.strings import encode_json, to_token
+
+ACTIONS: Final = ("ecs:DescribeServices", "ecs:DescribeTasks", "ecs:ListTasks", "ecs:UpdateService")
+"""The actions that the function calls in its ECS cluster."""
+UNSCOPED_ACTIONS: Final = ("ecs:DescribeTaskDefinition", "elasticloadbalancing:DescribeTargetHealth")
+"""Those that IAM cannot restrict to a cluster."""
+
+
+class RolloutGate(Construct):
+    """A Lambda function that Terraform invokes before and after it changes a core node: see `rollout_gate.py`.
+
+    Args:
+        name: the cluster's name, which prefixes the function's name.
+        ecs_cluster: the ECS cluster of the services.
+        service_names: the services of all core nodes, in rollout order.
+        logs: log group of the function.
+
+    Attributes:
+        function: the Lambda function.
+    """
+
+    def __init__(
+        self,
+        scope: Construct,
+        id_: str,
+        *,
+        name: str,
+        ecs_cluster: EcsCluster | DataAwsEcsCluster,
+        service_names: Sequence[str],
+        logs: Logs,
+    ) -> None:
+        super().__init__(scope, id_)
+        self.ecs_cluster = ecs_cluster
+        self.service_names = list(service_names)
+        self._logs = logs
+        self._function_name = f"{name}-rollout-gate"
+        self.role = ServiceRole(self, "role", name=f"{name}-rollout", service="lambda.amazonaws.com")
+        read = Statement(
+            "ReadCoreNodes", ACTIONS, ["*"], [Condition("ArnEquals", "ecs:cluster", [ecs_cluster.arn])]
+        )
+        describe = Statement("DescribeCoreNodes", UNSCOPED_ACTIONS, ["*"])
+        self.role.add_policy("read-core-nodes", [read, describe, *logs.write_statements])
+        self.function = add_function(
+            self,
+            "rollout_gate",
+            name=self._function_name,
+            description=f"Waits until an updated core node of Aether cluster {name} is back",
+            role=self.role,
+            logs=logs,
+        )
+
+    def allow_updates(self, roles: Sequence[ServiceRole]) -> None:
+        """Let the function give a core node that is down a new task definition, which has these roles."""
+        to_ecs = Condition("StringEquals", "iam:PassedToService", ["ecs-tasks.amazonaws.com"])
+        pass_roles = Statement("PassTaskRoles", ["iam:PassRole"], [role.arn for role in roles], [to_ecs])
+        self.role.add_policy("update-core-nodes", [pass_roles])
+
+    def replace_retired_tasks(self) -> None:
+        """Replace the core nodes one at a time when AWS announces that it will retire their tasks."""
+        nodes = {"cluster": self.ecs_cluster.arn, "core_services": self.service_names}
+        self.function.put_environment(variables={"CLUSTER": encode_json(nodes)})
+        pattern = {
+            "source": ["aws.health"],
+            "detail": {"eventTypeCode": ["AWS_ECS_TASK_PATCHING_RETIREMENT"]},
+        }
+        name = self.function.function_name
+        arn = self.function.arn
+        # A reference to the function would show the policy as changing in every plan that updates the function.
+        own_arn = (
+            f"arn:{partition(self)}:lambda:{region(self)}:{account_id(self)}:function:{self._function_name}"
+        )
+        invoke = Statement("InvokeItself", ["lambda:InvokeFunction"], [own_arn])
+        self.role.add_policy("continue", [invoke, *self._logs.describe_statements])
+        rule = CloudwatchEventRule(
+            self, "retirement", name=name, event_pattern=encode_json(pattern), depends_on=self.role.policies
+        )
+        CloudwatchEventTarget(self, "retirement-target", rule=rule.name, arn=arn)
+        LambdaPermission(
+            self,
+            "retirement-permission",
+            action="lambda:InvokeFunction",
+            function_name=name,
+            principal="events.amazonaws.com",
+            source_arn=rule.arn,
+        )
+
+    def order_updates(
+        self,
+        services: Mapping[str, EcsService],
+        *,
+        cluster: AetherCluster,
+        security_group: SecurityGroup,
+        after: Sequence[ITerraformDependable],
+    ) -> list[LambdaInvocation]:
+        """Make Terraform change one service at a time, and return the function's invocations in order.
+
+        Args:
+            services: the services of the core nodes, by node id.
+            cluster: their cluster.
+            security_group: the security group of the nodes.
+            after: what a task needs in order to start.
+        """
+        order = RolloutOrder(self.function, cluster, security_group)
+        names = dict(zip(services, self.service_names, strict=True))
+        arguments = {names[node_id]: copy_arguments(service) for node_id, service in services.items()}
+        # A service's own attribute would be the previous definition if ECS has already rolled it back.
+        definitions = {
+            name: to_token(f"{each.reference}.task_definition") for name, each in arguments.items()
+        }
+        nodes = {
+            "cluster": self.ecs_cluster.arn,
+            "core_services": self.service_names,
+            "task_definitions": definitions,
+        }
+        invocations: list[LambdaInvocation] = []
+        for node_id, service in services.items():
+            name = names[node_id]
+            check = order.add_check(
+                self,
+                f"before-{node_id}" if invocations else "before-rollout",
+                node_id=node_id,
+                arguments=arguments[name],
+                event={**nodes, "next_service": name},
+                after=invocations[-1:] or [*after, *self.role.policies],
+            )
+            event = {"cluster": nodes["cluster"], "service": name, "task_definition": definitions[name]}
+            wait = order.add_wait(self, name, node_id=node_id, node=service, check=check, event=event)
+            invocations += [check, wait]
+        return invocations

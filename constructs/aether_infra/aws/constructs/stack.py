@@ -1,0 +1,236 @@
+"""The stack that `[cloud.aws]` describes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import cast
+
+from cdktf import Token
+from cdktf_cdktf_provider_aws.provider import (
+    AwsProvider,
+    AwsProviderAssumeRole,
+    AwsProviderDefaultTags,
+    AwsProviderIgnoreTags,
+)
+from constructs import Construct
+
+from aether_infra import aws as constructs  # loads only the constructs that are used
+from aether_infra.aws.config import AwsConfig
+from aether_infra.aws.constructs.cluster import AwsArguments
+from aether_infra.aws.constructs.identity import configure_roles
+from aether_infra.aws.regions import partition
+from aether_infra.config.aether_config import AetherConfig
+from aether_infra.terraform.manager_construct import ManagerArguments
+from aether_infra.terraform.stack import InfrastructureStack
+from aether_infra.terraform.strings import escape_template
+
+
+class _SharedArguments(AwsArguments):
+    """The arguments that the clusters of all three compute types get."""
+
+    image: str
+    secrets: Mapping[str, str]
+    spot: bool
+
+
+class AwsStack(InfrastructureStack[AwsConfig]):
+    """An Aether cluster on AWS."""
+
+    def __init__(self, scope: Construct, id_: str, config: AetherConfig) -> None:
+        super().__init__(scope, id_, config, AwsConfig)
+        aws = self.section
+        ignored = list(map(escape_template, aws.ignore_tags))
+        AwsProvider(
+            self,
+            "aws",
+            region=aws.region,
+            default_tags=[AwsProviderDefaultTags(tags=self.tags)],
+            assume_role=[AwsProviderAssumeRole(role_arn=aws.assume_role)] if aws.assume_role else None,
+            allowed_account_ids=list(aws.allowed_account_ids) or None,
+            ignore_tags=[AwsProviderIgnoreTags(key_prefixes=ignored)] if ignored else None,
+        )
+        self.network = self._add_network()
+        self.registry = constructs.Registry(
+            self, "registry", name=aws.ecr_repository, kms_key_arn=aws.kms_key_arn, protect=self.protect
+        )
+        name = self._domain_name
+        self.domain = (
+            constructs.Domain(self, "domain", name=name, zone_id=aws.hosted_zone_id) if name else None
+        )
+        self.load_balancer = self._add_load_balancer() if aws.client_networks else None
+        self.nodes = self._add_nodes()
+        self._add_egress()
+        self.alarms = constructs.Alarms(
+            self,
+            "alarms",
+            cluster=self.cluster,
+            core_metrics=self.nodes.core_metrics,
+            access=self.nodes.access,
+            topic_arn=aws.alarm_topic_arn,
+        )
+        self._add_outputs(
+            application_url=self.nodes.application_url,
+            registry_url=self.registry.url,
+            network_id=self.network.vpc_id,
+        )
+        configure_roles(self, permissions_boundary_arn=aws.permissions_boundary_arn, path=aws.role_path)
+
+    def _add_egress(self) -> None:
+        """Allow egress to other networks. The VPC's own range already has a rule, and AWS rejects duplicates."""
+        vpc_cidr = self.network.cidr
+        group = self.nodes.access.security_group
+        for cidr in self.section.egress_cidrs:
+            if Token.is_unresolved(vpc_cidr):
+                count = Token.as_number(f'${{{vpc_cidr} == "{cidr}" ? 0 : 1}}')
+                group.add_egress_rule(f"to-{cidr}", cidr=cidr, count=count)
+            elif cidr != vpc_cidr:
+                group.add_egress_rule(f"to-{cidr}", cidr=cidr)
+
+    def _describe_cloud(self) -> Mapping[str, object]:
+        access = self.nodes.access
+        return {
+            **self.nodes.manager_settings,
+            "subnets": self.network.subnets_by_zone,
+            "security_group_ids": [access.security_group.id],
+            "target_group_arns": [group.arn for group in access.worker_targets.values()],
+            "dns_zone_id": self.domain.zone_id if self.domain else None,
+        }
+
+    def _add_manager(self, shared: ManagerArguments) -> Mapping[str, object]:
+        settings = self.config.cloud.manager
+        manager = constructs.Manager(
+            self,
+            "manager",
+            nodes=cast("constructs.FargateCluster | constructs.Ec2Cluster", self.nodes),
+            api_keys=settings.api_keys,
+            cpu_millicores=settings.millicores,
+            memory_mib=settings.memory_mib,
+            architecture=self.section.architecture,
+            domain=self.domain,
+            execute_command=self.section.execute_command,
+            **shared,
+        )
+        service = manager.service
+        return {
+            "manager": manager.url,
+            "manager_ecs_cluster_arn": service.cluster,
+            "manager_service": service.name,
+        }
+
+    def _add_network(self) -> constructs.Network | constructs.ExistingNetwork:
+        aws = self.section
+        name = self.cluster.name
+        if aws.vpc_id:
+            return constructs.ExistingNetwork(
+                self,
+                "network",
+                vpc_id=aws.vpc_id,
+                private_subnet_ids=aws.private_subnet_ids,
+                public_subnet_ids=aws.public_subnet_ids if self.public else (),
+            )
+        return constructs.Network(
+            self,
+            "network",
+            name=name,
+            cidr=aws.vpc_cidr,
+            zones=aws.zones,
+            nat_gateways={"per_az": None, "single": 1, "none": 0}[aws.nat],
+            internet_gateway=aws.nat != "none" or bool(aws.client_networks),
+            flow_logs=self._add_logs("flow-logs", f"/aether/{name}/flow-logs") if aws.flow_logs else None,
+        )
+
+    def _add_logs(self, id_: str, name: str) -> constructs.Logs:
+        retention_days = self.config.cloud.log_retention_days
+        kms_key_arn = self.section.kms_key_arn
+        return constructs.Logs(self, id_, name=name, retention_days=retention_days, kms_key_arn=kms_key_arn)
+
+    def _add_load_balancer(self) -> constructs.LoadBalancer:
+        aws = self.section
+        cloud = self.config.cloud
+        return constructs.LoadBalancer(
+            self,
+            "load-balancer",
+            name=self.cluster.name,
+            network=self.network,
+            public=self.public,
+            host_name=self.domain or cloud.domain,
+            access_logs=aws.access_logs_bucket or aws.access_logs,
+            log_retention_days=cloud.log_retention_days,
+            waf_acl_arn=aws.waf_acl_arn,
+            protect=cloud.protect,
+            certificate_arn=aws.certificate_arn,
+            tls_policy=aws.tls_policy,
+            idle_timeout_seconds=aws.idle_timeout_seconds,
+        )
+
+    def _add_nodes(self) -> constructs.FargateCluster | constructs.Ec2Cluster | constructs.EksCluster:
+        aws = self.section
+        cloud = self.config.cloud
+        name = self.cluster.name
+        shared = _SharedArguments(
+            cluster=self.cluster,
+            image=cloud.image or f"{self.registry.url}:latest",
+            secrets=aws.secrets,
+            spot=aws.spot,
+            network=self.network,
+            registry=self.registry,
+            load_balancer=self.load_balancer,
+            allowed_cidrs=self.allowed_cidrs,
+            management_cidrs=aws.management_cidrs,
+            kms_key_arn=aws.kms_key_arn,
+            protect=self.protect,
+            alarms=False,  # the stack creates them, at its top level
+        )
+        if aws.compute == "eks":
+            return constructs.EksCluster(
+                self,
+                "nodes",
+                instance_type=aws.instance_type,
+                system_instance_type=aws.system_instance_type,
+                kubernetes_version=aws.kubernetes_version,
+                extended_support=aws.extended_support,
+                authorized_cidrs=aws.authorized_cidrs,
+                service_cidr=aws.service_cidr,
+                namespace=self.config.kubernetes.namespace,
+                node_os=aws.node_os,
+                autoscaler=aws.can_pull_autoscaler,
+                admin_principals=aws.admin_principals,
+                zonal_shift=partition(aws.region) == "aws",
+                container_insights=aws.container_insights != "disabled",
+                log_retention_days=cloud.log_retention_days,
+                shutdown=cloud.shutdown,
+                **shared,
+            )
+        logs = self._add_logs("logs", f"/aether/{name}")
+        if aws.compute == "ec2":
+            return constructs.Ec2Cluster(
+                self,
+                "nodes",
+                instance_type=aws.instance_type,
+                ami_id=aws.ami_id,
+                data_volume_gib=aws.data_volume_gib,
+                logs=logs,
+                **self._scaling_arguments(),
+                **shared,
+            )
+        file_system = aws.data == "efs" and constructs.FileSystem(
+            self,
+            "data",
+            name=f"{name}-data",
+            network=self.network,
+            kms_key_arn=aws.kms_key_arn,
+            protect=self.protect,
+        )
+        return constructs.FargateCluster(
+            self,
+            "nodes",
+            cpu=aws.cpu,
+            memory_mib=aws.memory_mib,
+            architecture=aws.architecture,
+            container_insights=aws.container_insights,
+            execute_command=aws.execute_command,
+            logs=logs,
+            file_system=file_system,
+            **self._scaling_arguments(),
+            **shared,
+        )

@@ -1,0 +1,1 @@
+"""Code that runs in Lambda and on EC2 instances."""

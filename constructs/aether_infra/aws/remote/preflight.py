@@ -1,0 +1,202 @@
+"""Preflight checks for AWS."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import cached_property
+from typing import ClassVar, Final
+
+from aether_infra.aws.config import AwsConfig
+from aether_infra.aws.remote.cli import ARN_ACCOUNT, ARN_REGION, AWS, SESSION_PLUGIN, AwsCli
+from aether_infra.cluster.tags import CLUSTER
+from aether_infra.remote.deployment import DeployedCluster
+from aether_infra.remote.executables import AccessError, Executable
+from aether_infra.remote.preflight import (
+    Capacity,
+    CheckResult,
+    Credentials,
+    Location,
+    Preflight,
+    ReadDataSources,
+    Resource,
+    Switch,
+    check_quota,
+    require,
+)
+
+TAGGED_SOURCES: Final = {
+    "aws_ebs_volumes": ("volume", "tags", "ids"),
+    "aws_eips": ("IP address", "tags", "allocation_ids"),
+    "aws_instances": ("instance", "instance_tags", "ids"),
+    "aws_lbs": ("load balancer", "tags", "arns"),
+    "aws_security_groups": ("security group", "tags", "ids"),
+    "aws_vpcs": ("VPC", "tags", "ids"),
+}
+"""Data sources that list resources by tag, each with a label, its tag argument and its result attribute. The tagging
+API is unsuitable because it also lists deleted resources."""
+
+
+class AwsPreflight(Preflight[AwsConfig]):
+    """Checks for AWS. The provider and the AWS CLI share their credentials."""
+
+    credentials = Credentials(
+        (
+            "AWS_ACCESS_KEY_ID",
+            "AWS_PROFILE",
+            "AWS_WEB_IDENTITY_TOKEN_FILE",
+            "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+        ),
+        ("~/.aws/credentials",),
+    )
+    token_executable = AWS
+    switches: ClassVar = {
+        "aws_ecr_repository": Switch("force_delete", lambda _: True, ("name",)),
+        "aws_instance": Switch("disable_api_termination", lambda _: False, ("ami", "instance_type")),
+        "aws_lb": Switch("enable_deletion_protection", lambda _: False, ("subnets",)),
+        "aws_s3_bucket": Switch("force_destroy", lambda _: True),
+    }
+    access_keys: ClassVar = {"eks": ("authorized_cidrs",), "fargate": ("execute_command",)}
+    default_variables: ClassVar = {"region": ("AWS_REGION", "AWS_DEFAULT_REGION")}
+    rejects_duplicates = False  # VPC names are not unique
+    permissions: ClassVar = {
+        "always": "iam:CreateRole iam:PassRole iam:CreateServiceLinkedRole ec2:CreateSecurityGroup "
+        "ecr:CreateRepository logs:CreateLogGroup",
+        "ec2": "ec2:RunInstances lambda:CreateFunction secretsmanager:CreateSecret",
+        "eks": "eks:CreateCluster",
+        "fargate": "ecs:CreateService lambda:CreateFunction secretsmanager:CreateSecret",
+    }
+
+    @cached_property
+    def aws(self) -> AwsCli:
+        """The AWS CLI."""
+        return AwsCli(DeployedCluster.of(self.section))
+
+    def executables(self) -> list[Executable]:
+        """List the AWS CLI."""
+        return [AWS]
+
+    def tunnel_executables(self) -> list[Executable]:
+        """List the Session Manager plugin. Fargate has no tunnel without ECS Exec."""
+        return [SESSION_PLUGIN] if self.section.on_vms or self.section.execute_command else []
+
+    def tunnels_to_api(self) -> bool:
+        """Commands also use the tunnel to bypass a WAF."""
+        return super().tunnels_to_api() or bool(self.section.waf_acl_arn)
+
+    def check_route(self) -> CheckResult:
+        """On Fargate, `management_cidrs` is an alternative to ECS Exec, unless there is a manager to reach."""
+        section = self.section
+        result = super().check_route()
+        is_direct = section.management_cidrs and not (section.in_kubernetes or section.has_manager)
+        return CheckResult(result.name) if is_direct else result
+
+    def locate(self, read_data_sources: ReadDataSources, _: DeployedCluster) -> Location:
+        """Query the caller's account."""
+        [caller] = read_data_sources({"aws_caller_identity": {}})["aws_caller_identity"]
+        return {"AWS account": caller["account_id"], "region": self.section.region}
+
+    def read_location(self, deployed: DeployedCluster) -> Location:
+        """Read the account and the region from the ARNs."""
+        return {
+            "AWS account": deployed.id_part("arn", ARN_ACCOUNT),
+            "region": deployed.id_part("arn", ARN_REGION),
+        }
+
+    def find_resources(self, read_data_sources: ReadDataSources) -> Iterator[Resource]:
+        """Query through the stack's own provider, so that `deploy` does not need the AWS CLI."""
+        tags = {CLUSTER: self.name}
+        found = read_data_sources({type_: {name: tags} for type_, (_, name, _) in TAGGED_SOURCES.items()})
+        for type_, (kind, _, attribute) in TAGGED_SOURCES.items():
+            yield from (Resource(kind, id_) for id_ in found[type_][0].get(attribute) or ())
+
+    def check_account(self) -> Iterator[CheckResult]:
+        """Query the caller, the DNS zone, the quotas and the EKS versions."""
+        section = self.section
+        aws = self.aws
+        yield CheckResult(aws("sts get-caller-identity")["Arn"])
+        if section.creates_certificate and not section.hosted_zone_id:
+            zones = aws("route53 list-hosted-zones")["HostedZones"]
+            yield self.check_zone(zone["Name"] for zone in zones if not zone["Config"]["PrivateZone"])
+        if section.kms_key_arn and section.compute != "fargate":
+            roles = aws("iam list-roles --path-prefix /aws-service-role/autoscaling.amazonaws.com/")["Roles"]
+            fix = "aws iam create-service-linked-role --aws-service-name autoscaling.amazonaws.com"
+            yield require("service-linked role of Auto Scaling", roles, fix)
+        yield from self._check_quotas()
+        yield from self.check_version(self._list_versions)
+
+    def _check_quotas(self) -> Iterator[CheckResult]:
+        if tasks := self._tasks():
+            yield check_quota(
+                "Fargate vCPUs", self._quota("fargate", "L-3032A538"), tasks, lambda cpu: int(cpu) / 1024
+            )
+        if instances := self._instances():
+            yield from self._check_instances(instances)
+        if addresses := [Capacity(1) for _ in self.resources("aws_eip")]:
+            yield check_quota("Elastic IPs", self._quota("ec2", "L-0263D0A3"), addresses, int)
+
+    def _quota(self, service: str, code: str) -> float:
+        found = self.aws(f"service-quotas get-service-quota --service-code {service} --quota-code {code}")
+        return float(found["Quota"]["Value"])
+
+    def _tasks(self) -> list[Capacity]:
+        groups = []
+        for service in self.resources("aws_ecs_service"):
+            cpu = self.referenced(service["task_definition"])["cpu"]
+            groups += self.workers(cpu) if service["name"].endswith("workers") else [Capacity(cpu)]
+        return groups
+
+    def _instances(self) -> list[Capacity]:
+        groups = [Capacity(each["instance_type"]) for each in self.resources("aws_instance")]
+        groups += self.workers(groups[0].size) if groups else []
+        for group in self.resources("aws_eks_node_group"):
+            if group.get("capacity_type") != "SPOT":
+                [type_, *_] = group.get("instance_types") or [
+                    self.referenced(group["launch_template"]["id"])["instance_type"]
+                ]
+                size = group["scaling_config"]["desired_size"]
+                maximum = group["scaling_config"]["max_size"]
+                # An expression is another zone's share of the node pool. The first group has the pool's maximum.
+                if isinstance(size, str):
+                    size = int(re.findall(r"\d+", size)[-1])
+                    maximum = 0
+                groups.append(Capacity(type_, size, maximum))
+        return groups
+
+    def _check_instances(self, groups: list[Capacity]) -> Iterator[CheckResult]:
+        names = sorted({group.size for group in groups})
+        found = self.aws("ec2 describe-instance-types --instance-types", *names)["InstanceTypes"]
+        types = {each["InstanceType"]: each for each in found}
+        # The other instance families have separate quotas.
+        standard = [group for group in groups if re.match(r"[acdhimrtz]\d", group.size)]
+        limit = self._quota("ec2", "L-1216C47A")
+        yield check_quota(
+            "on-demand vCPUs", limit, standard, lambda name: types[name]["VCpuInfo"]["DefaultVCpus"]
+        )
+        with suppress(AccessError):  # accounts from before July 2025 have no plan
+            if self.aws("freetier get-account-plan-state", region="us-east-1")["accountPlanType"] == "FREE":
+                for name in names:
+                    fix = "the Free plan cannot launch it. Upgrade the account to the paid plan"
+                    yield require(f"instance type {name}", types[name]["FreeTierEligible"], fix)
+
+    def _list_versions(self) -> list[str]:
+        supported = {"STANDARD_SUPPORT"}
+        if self.section.extended_support:
+            supported.add("EXTENDED_SUPPORT")
+        versions = self.aws("eks describe-cluster-versions")["clusterVersions"]
+        return [each["clusterVersion"] for each in versions if each["versionStatus"] in supported]
+
+    def find_granted(self, permissions: list[str]) -> list[str]:
+        """Simulate the caller's policies.
+
+        The simulator can report false denials in an AWS organization: https://github.com/aws/aws-sdk/issues/102
+        """
+        arn = self.aws("sts get-caller-identity")["Arn"]
+        if arn.endswith(":root"):  # the root user has no policies
+            return permissions
+        if ":assumed-role/" in arn:  # the simulator needs the role, whose path is not in this ARN
+            arn = self.aws("iam get-role --role-name", arn.split("/")[1])["Role"]["Arn"]
+        command = f"iam simulate-principal-policy --policy-source-arn {arn} --action-names"
+        results = self.aws(command, *permissions)["EvaluationResults"]
+        return [each["EvalActionName"] for each in results if each["EvalDecision"] == "allowed"]

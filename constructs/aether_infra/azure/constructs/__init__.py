@@ -1,0 +1,1 @@
+"""The constructs and stacks for Azure. They run at synthesis."""

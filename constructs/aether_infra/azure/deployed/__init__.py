@@ -1,0 +1,1 @@
+"""Code that runs on Azure virtual machines."""

@@ -1,0 +1,1 @@
+"""The CLI's access to clusters on Azure. It runs on the operator's machine."""

@@ -1,0 +1,1 @@
+"""The constructs and stacks for DigitalOcean. They run at synthesis."""

@@ -1,0 +1,107 @@
+"""The user data of a Droplet, including the service that shares addresses and keys."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from attrs import evolve
+from cdktf import TerraformLocal
+from constructs import Construct
+
+from aether_infra.cluster.api_keys import insert_key_list
+from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.machine import CONFIG_DIRECTORY, SERVICE, UNIT_DIRECTORY, Machine, cloud_config
+from aether_infra.cluster.scripts import read_script, strip_python_comments
+from aether_infra.digitalocean.deployed import exchange
+from aether_infra.terraform.strings import encode_base64
+from aether_infra.terraform.user_data import check_size
+
+MAX_BYTES: Final = 64 * 1024
+"""Source: `droplet_create` in https://github.com/digitalocean/openapi (as of 2026-08)."""
+MIME_HEADER: Final = (
+    "MIME-Version: 1.0\nContent-Type: application/gzip\nContent-Transfer-Encoding: base64\n\n"
+)
+"""User data must be text, but cloud-init decompresses a MIME message. Source: `DECOMP_TYPES` in
+https://github.com/canonical/cloud-init/blob/22.4.2/cloudinit/user_data.py."""
+EXCHANGE_UNIT: Final = f"""\
+[Unit]
+Description=Addresses and keys of the Aether nodes
+Wants=network-online.target
+After=network-online.target
+Before={SERVICE}
+StartLimitIntervalSec=0
+[Service]
+ExecStart=/usr/bin/python3 {CONFIG_DIRECTORY}/exchange.py serve
+Restart=always
+RestartSec=5
+[Install]
+WantedBy=multi-user.target
+"""
+LEAVE_UNIT: Final = f"""\
+[Unit]
+Description=Shut down only while all other core nodes are ready
+# also the order of a shutdown: this stops before the node does
+After={SERVICE}
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/bin/true
+ExecStop=-/usr/bin/python3 {CONFIG_DIRECTORY}/exchange.py leave
+TimeoutStopSec={exchange.LEAVE_SECONDS + 60}
+[Install]
+WantedBy=multi-user.target
+"""
+BLOCK_METADATA: Final = """\
+iptables -w -C OUTPUT -d 169.254.169.254 -m owner --uid-owner 1000 -j REJECT 2>/dev/null ||
+    iptables -w -I OUTPUT -d 169.254.169.254 -m owner --uid-owner 1000 -j REJECT
+"""
+"""Keeps the container from reading the user data, which may contain registry credentials."""
+
+
+def exchange_script() -> str:
+    """The source of `exchange.py` for a Droplet, with the quorum rule in place of its import."""
+    source = strip_python_comments(read_script("exchange.py", "aether_infra.digitalocean.deployed"))
+    rule = strip_python_comments(read_script("quorum.py"))
+    return insert_key_list(re.sub(r"from aether_infra\.cluster\.quorum .*\n", lambda _: rule, source))
+
+
+def render_user_data(
+    machine: Machine, cluster: AetherCluster, addresses: Sequence[str], node_id: str | None
+) -> str:
+    """Render a Droplet's cloud-config.
+
+    Args:
+        machine: what the Droplet runs.
+        cluster: its cluster.
+        addresses: the known core nodes, as `<node id>=<address>`.
+        node_id: its node id; None for a worker or the manager.
+    """
+    # On releases with fresh ids, a healthy core node can be waiting without a JVM.
+    flag = "slot" if cluster.release.fresh_ids else "member"
+    settings = {
+        "node_id": node_id or "",
+        "node_ids": cluster.node_ids,
+        "addresses": ",".join(addresses),
+        "readiness": f":{cluster.ports.health}/{flag}",
+    }
+    units = {"aether-exchange.service": EXCHANGE_UNIT}
+    if node_id:
+        units["aether-leave.service"] = LEAVE_UNIT
+    contents = {
+        f"{CONFIG_DIRECTORY}/exchange.py": exchange_script(),
+        f"{CONFIG_DIRECTORY}/exchange.json": json.dumps(settings),
+        **{f"{UNIT_DIRECTORY}/{name}": unit for name, unit in units.items()},
+    }
+    machine = evolve(machine, files={**machine.files, **contents}, units=list(units))
+    # cloud-init on Droplets discards user data with non-ASCII characters, so they become YAML escapes. Source:
+    # https://github.com/alphaonedev/ai-memory-mcp/issues/1880 (as of 2026-12)
+    return re.sub(r"[^\n -~]", lambda found: f"\\U{ord(found[0]):08x}", cloud_config(machine))
+
+
+def add_compressed(scope: Construct, id_: str, cluster: AetherCluster, config: str) -> str:
+    """Add a local value with a compressed cloud-config, and return the user data that contains it."""
+    check_size(cluster, config, (MAX_BYTES - len(MIME_HEADER)) // 4 * 3)
+    return MIME_HEADER + TerraformLocal(scope, id_, encode_base64(config, gzip=True)).as_string

@@ -1,0 +1,1 @@
+"""The constructs and stacks for Google Cloud. They run at synthesis."""

@@ -1,0 +1,116 @@
+"""The instance template of nodes and of the runtime manager."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from typing import Any, Final
+
+from cdktf import TerraformResourceLifecycle, Token
+from cdktf_cdktf_provider_google.compute_instance_template import (
+    ComputeInstanceTemplate,
+    ComputeInstanceTemplateDisk,
+    ComputeInstanceTemplateNetworkInterface,
+)
+from constructs import Construct
+
+from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.machine import Machine, cloud_config
+from aether_infra.cluster.scripts import read_script, strip_comments
+from aether_infra.gcp.constructs.identity import CLOUD_PLATFORM
+from aether_infra.gcp.constructs.registry import Registry
+from aether_infra.gcp.machine_types import disk_type, is_arm, supports_shielded_vm
+from aether_infra.terraform.strings import contains_unknown, escape_template
+
+BOOT_DISK_GIB: Final = 20
+LARGE_ENVIRONMENT_BYTES: Final = 128 * 1024
+"""Half of the 256 KiB that Google Cloud allows for user data, which cannot be compressed as a whole."""
+METADATA: Final = {
+    "block-project-ssh-keys": "true",
+    "enable-oslogin": "true",
+    "google-logging-enabled": "true",
+    "google-monitoring-enabled": "true",
+    "serial-port-enable": "false",
+}
+SCRIPTS: Final = strip_comments(read_script("metadata.sh", "aether_infra.gcp.deployed"))
+"""The shell functions with which a VM reads its metadata and secrets."""
+LOG_IN: Final = f"""\
+{SCRIPTS}
+registry=$(. /etc/aether/settings.sh; echo "${{IMAGE%%/*}}")
+case $registry in *.pkg.dev | *gcr.io)
+    access_token | docker login --username oauth2accesstoken --password-stdin "https://$registry" ;;
+esac
+"""
+SPOT: Final[dict[str, Any]] = {
+    "provisioning_model": "SPOT",
+    "preemptible": True,
+    "automatic_restart": False,
+    "on_host_maintenance": "TERMINATE",
+    "instance_termination_action": "STOP",
+}
+STANDARD: Final[dict[str, Any]] = {"provisioning_model": "STANDARD"}
+"""Explicit, because the provider keeps the spot settings if the `scheduling` block is removed."""
+
+
+def needs_room(cluster: AetherCluster) -> bool:
+    """Whether the nodes' settings are large, or may be: a value that is unknown until apply can have any size."""
+    if contains_unknown(cluster.variables, cluster.settings, cluster.java_options):
+        return True
+    return len(json.dumps(cluster.environment(""))) > LARGE_ENVIRONMENT_BYTES
+
+
+def add_instance_template(
+    scope: Construct,
+    id_: str,
+    *,
+    name: str,
+    machine: Machine,
+    machine_type: str,
+    machine_image: str | None,
+    subnetwork_id: str,
+    service_account: str,
+    registry: Registry,
+    labels: Mapping[str, str],
+    kms_key: str | None,
+    spot: bool | None = None,
+) -> ComputeInstanceTemplate:
+    """Add a template for VMs without a public address.
+
+    `name` is a prefix of at most 37 characters. `registry` only supplies the provider's default labels. `spot` is None
+    for VMs that never use spot capacity.
+    """
+    family = "cos-arm64-stable" if is_arm(machine_type) else "cos-stable"
+    # The provider's default labels apply to the VMs, but not to their disks.
+    default_labels = f"{registry.repository.fqn}.terraform_labels"
+    disk_labels = Token.as_string_map(f"${{merge({default_labels}, {json.dumps(dict(labels))})}}")
+    return ComputeInstanceTemplate(
+        scope,
+        id_,
+        name_prefix=f"{name}-",
+        machine_type=machine_type,
+        disk=[
+            ComputeInstanceTemplateDisk(
+                source_image=machine_image or f"projects/cos-cloud/global/images/family/{family}",
+                boot=True,
+                auto_delete=True,
+                disk_type=disk_type(machine_type),
+                disk_size_gb=BOOT_DISK_GIB,
+                disk_encryption_key={"kms_key_self_link": kms_key} if kms_key else None,
+                labels=disk_labels,
+            )
+        ],
+        network_interface=[ComputeInstanceTemplateNetworkInterface(subnetwork=subnetwork_id)],
+        service_account={"email": service_account, "scopes": [CLOUD_PLATFORM]},
+        scheduling=None if spot is None else SPOT if spot else STANDARD,
+        shielded_instance_config={
+            "enable_secure_boot": True,
+            "enable_vtpm": True,
+            "enable_integrity_monitoring": True,
+        }
+        if supports_shielded_vm(machine_type)
+        else None,
+        metadata={**METADATA, "user-data": escape_template(cloud_config(machine))},
+        # Otherwise, a label on the registry alone would replace the template, and so every VM.
+        lifecycle=TerraformResourceLifecycle(create_before_destroy=True, ignore_changes=["disk[0].labels"]),
+        labels=dict(labels),
+    )

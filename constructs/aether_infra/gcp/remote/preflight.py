@@ -1,0 +1,154 @@
+"""Preflight checks for Google Cloud."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from operator import itemgetter
+from typing import ClassVar
+from urllib.request import Request, urlopen
+
+from aether_infra.cluster.tags import CLUSTER, ROLE
+from aether_infra.gcp.config import GcpConfig
+from aether_infra.gcp.remote.access import GCLOUD, gcloud_cli
+from aether_infra.remote.deployment import DeployedCluster
+from aether_infra.remote.executables import SSH, Executable
+from aether_infra.remote.preflight import (
+    Capacity,
+    CheckResult,
+    Credentials,
+    Location,
+    Preflight,
+    ReadDataSources,
+    Resource,
+    check_quota,
+    require,
+)
+
+RESOURCE_MANAGER = "https://cloudresourcemanager.googleapis.com"
+SSD_TYPES = ("pd-balanced", "pd-ssd")
+"""Disk types that count as SSD_TOTAL_GB. Source: https://cloud.google.com/compute/resource-usage#disk_quota"""
+
+
+class GcpPreflight(Preflight[GcpConfig]):
+    """Checks for Google Cloud. gcloud has its own login, separate from the application default credentials."""
+
+    credentials = Credentials(
+        ("GOOGLE_APPLICATION_CREDENTIALS", "GOOGLE_CREDENTIALS", "GOOGLE_OAUTH_ACCESS_TOKEN"),
+        ("~/.config/gcloud/application_default_credentials.json",),
+    )
+    token_executable = Executable(
+        "gke-gcloud-auth-plugin",
+        "https://cloud.google.com/kubernetes-engine/docs/how-to/cluster-access-for-kubectl",
+    )
+    token_credentials = Credentials(
+        ("CLOUDSDK_AUTH_CREDENTIAL_FILE_OVERRIDE", "CLOUDSDK_AUTH_ACCESS_TOKEN", "CLOUDSDK_CONFIG"),
+        ("~/.config/gcloud/credentials.db",),
+        "run gcloud auth login, or set CLOUDSDK_AUTH_CREDENTIAL_FILE_OVERRIDE",
+    )
+    permissions: ClassVar = {
+        "always": "serviceusage.services.enable resourcemanager.projects.setIamPolicy "
+        "artifactregistry.repositories.create",
+        "gke": "container.clusters.create",
+        "vm": "compute.instanceGroupManagers.create secretmanager.secrets.setIamPolicy",
+        "vm manager": "iam.roles.create iam.serviceAccounts.setIamPolicy",
+        "gke manager": "container.clusterRoles.create",
+    }
+    access_keys: ClassVar = {"gke": ("authorized_cidrs",)}
+    default_variables: ClassVar = {
+        "project": ("GOOGLE_CLOUD_PROJECT", "GOOGLE_PROJECT", "CLOUDSDK_CORE_PROJECT"),
+        "region": ("GOOGLE_REGION", "CLOUDSDK_COMPUTE_REGION"),
+    }
+
+    def executables(self) -> list[Executable]:
+        """List gcloud, which also writes the kubeconfig."""
+        return [GCLOUD]
+
+    def restart_executables(self) -> list[Executable]:
+        """List SSH, which `gcloud compute ssh` runs."""
+        return [SSH]
+
+    def locate(self, read_data_sources: ReadDataSources, _: DeployedCluster) -> Location:
+        """Query the provider's project."""
+        [client] = read_data_sources({"google_client_config": {}})["google_client_config"]
+        return {"Google Cloud project": client["project"], "region": self.section.region}
+
+    def read_location(self, deployed: DeployedCluster) -> Location:
+        """Read the project of the service accounts, which are never in a shared VPC's host project."""
+        accounts = deployed.find("google_service_account") or deployed.find("google_project_service")
+        return {"Google Cloud project": accounts[0]["project"] if accounts else ""}
+
+    def find_resources(self, _: ReadDataSources) -> Iterator[Resource]:
+        """Find the project's resources that have the cluster's label."""
+        gcloud = gcloud_cli(DeployedCluster.of(self.section))
+        apis = {service["config"]["name"] for service in gcloud.query("services list")}
+        for kind, api, collection, labels in (
+            ("instance", "compute", "instances", "labels"),
+            ("disk", "compute", "disks", "labels"),
+            ("IP address", "compute", "addresses", "labels"),
+            ("GKE cluster", "container", "clusters", "resourceLabels"),
+        ):
+            if f"{api}.googleapis.com" in apis:  # listing fails while an API is disabled
+                for each in gcloud.query(f"{api} {collection} list --filter={labels}.{CLUSTER}={self.name}"):
+                    if each.get(labels, {}).get(CLUSTER) == self.name:
+                        yield Resource(kind, each["name"])
+
+    def check_account(self) -> Iterator[CheckResult]:
+        """Query the APIs, the quotas, billing and the GKE versions."""
+        section = self.section
+        gcloud = gcloud_cli(DeployedCluster.of(self.section)).query
+        apis = {service["config"]["name"] for service in gcloud("services list")}
+        for api in ("cloudresourcemanager.googleapis.com", "serviceusage.googleapis.com"):
+            yield require(api, api in apis, f"gcloud services enable {api} --project {section.project}")
+        if "compute.googleapis.com" in apis:
+            groups = self._capacity()
+            for quota in gcloud(f"compute regions describe {section.region}")["quotas"]:
+                if used := [group for group in groups if group.size.get(quota["metric"])]:
+                    yield check_quota(quota["metric"], quota["limit"], used, itemgetter(quota["metric"]))
+        billing = gcloud(f"billing projects describe {section.project}").get("billingEnabled")
+        yield require(f"billing for {section.project}", billing, "link a billing account")
+        if "container.googleapis.com" in apis:
+            command = f"container get-server-config --location={section.region}"
+            yield from self.check_version(lambda: gcloud(command)["validMasterVersions"])
+
+    def _capacity(self) -> list[Capacity]:
+        """Return the VMs and disks, each with its usage by quota metric."""
+        groups = [
+            Capacity(_usage("", disk["type"], disk["size"])) for disk in self.resources("google_compute_disk")
+        ]
+        for pool in self.resources("google_container_node_pool"):
+            node = pool["node_config"]
+            bounds = pool["autoscaling"]
+            usage = _usage(
+                "" if node.get("spot") else node["machine_type"], node["disk_type"], node["disk_size_gb"]
+            )
+            groups.append(Capacity(usage, bounds["total_min_node_count"], bounds["total_max_node_count"]))
+        for template in self.resources("google_compute_instance_template"):
+            [disk, *_] = template["disk"]
+            usage = _usage(template["machine_type"], disk["disk_type"], disk["disk_size_gb"])
+            role = template.get("labels", {}).get(ROLE)
+            count = self.section.core_nodes if role == "core" else 1
+            groups += self.workers(usage) if role == "worker" else [Capacity(usage, count)]
+        # The data volumes belong to the workload stack.
+        if self.section.in_kubernetes and not self.section.config.kubernetes.storage_class:
+            [pool, *_] = self.resources("google_container_node_pool")
+            usage = _usage("", pool["node_config"]["disk_type"], self.section.data_volume_gib)
+            groups.append(Capacity(usage, self.section.core_nodes))
+        return groups
+
+    def find_granted(self, permissions: list[str]) -> list[str]:
+        """Call `testIamPermissions`, for which gcloud has no command."""
+        token = GCLOUD.run("auth application-default print-access-token").strip()
+        url = f"{RESOURCE_MANAGER}/v1/projects/{self.section.account}:testIamPermissions"
+        headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+        body = json.dumps({"permissions": permissions}).encode()
+        with urlopen(Request(url, body, headers), timeout=30) as response:  # noqa: S310 - Google's API
+            return list(json.load(response).get("permissions", ()))
+
+
+def _usage(machine_type: str, disk_type: str, disk_gib: int) -> dict[str, int]:
+    usage = {"SSD_TOTAL_GB": disk_gib if disk_type in SSD_TYPES else 0}
+    if size := re.fullmatch(r"(\w+)-(?:\w+-(\d+).*|micro|small|medium)", machine_type):
+        usage["CPUS" if size[1] in {"e2", "n1"} else f"{size[1].upper()}_CPUS"] = int(size[2] or 2)
+    return usage

@@ -1,0 +1,1 @@
+"""The constructs and stacks for Kubernetes. They run at synthesis."""

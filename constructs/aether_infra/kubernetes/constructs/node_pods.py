@@ -1,0 +1,180 @@
+"""The pod of an Aether node, as the `template` of a StatefulSet or a Deployment."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from attrs import frozen
+
+from aether_infra.cluster.cluster import DATA_PATH, AetherCluster
+from aether_infra.cluster.tags import Role, node_tags
+from aether_infra.kubernetes.constructs.blocks import merge_blocks
+from aether_infra.kubernetes.constructs.node_secrets import NodeSecrets
+from aether_infra.kubernetes.constructs.pod import (
+    CONTAINER_SECURITY,
+    environment_blocks,
+    pull_policy,
+)
+from aether_infra.kubernetes.constructs.resource import KubernetesResource
+from aether_infra.kubernetes.constructs.settings import PEERS, copy_settings
+from aether_infra.kubernetes.names import (
+    SERVING_LABEL,
+    SETTINGS_ANNOTATION,
+    STORED_SECRET,
+    node_labels,
+    object_labels,
+)
+from aether_infra.terraform.strings import escape_template
+
+MIN_ZONES: Final = 3
+"""With fewer zones, one zone always holds a quorum."""
+SLOT_REVISION: Final = {
+    "name": "SLOT_REVISION",
+    "value_from": {"field_ref": {"field_path": "metadata.labels['controller-revision-hash']"}},
+}
+"""Tells a core node that its pod template has changed, even if its settings have not."""
+CSI_DRIVER: Final = "secrets-store.csi.k8s.io"
+
+
+@frozen(kw_only=True)
+class NodePods:
+    """What shapes the pods of both roles. `AetherWorkload` describes most of these values."""
+
+    cluster: AetherCluster
+    image: str
+    settings: KubernetesResource
+    secrets: NodeSecrets
+    mounts_secrets: bool
+    service_account: str
+    security_context: Mapping[str, Any]
+    priority_classes: Mapping[Role, str]
+    zones: int
+    single_host: bool
+    drain_seconds: int
+    stop_seconds: int
+    resources: Mapping[str, Mapping[str, str]]
+    labels: Mapping[str, str]
+    annotations: Mapping[str, str]
+
+    def template(self, role: Role, pod: Mapping[str, Any] | None) -> dict[str, Any]:
+        """Return a role's pod template, with additional arguments of its `spec`."""
+        return {"metadata": self._metadata(role), "spec": merge_blocks(self._spec(role), pod)}
+
+    def _metadata(self, role: Role) -> dict[str, Any]:
+        cluster = self.cluster
+        return {
+            "labels": {
+                **self.labels,
+                **object_labels(cluster.name),
+                **node_tags(cluster.name, role, cluster_port=cluster.ports.cluster),
+                SERVING_LABEL: "true",
+            },
+            "annotations": {
+                # The cluster autoscaler must not evict a core node in order to scale in.
+                "cluster-autoscaler.kubernetes.io/safe-to-evict": str(role != "core").lower(),
+                **self.annotations,
+                # With the peers in the digest, a scale-in would restart one pod while it deletes others.
+                SETTINGS_ANNOTATION: self.settings.digest(self.image, self.secrets.revision, without=PEERS),
+            },
+        }
+
+    def _spec(self, role: Role) -> dict[str, Any]:
+        is_core = role == "core"
+        selector = {"match_labels": node_labels(self.cluster.name, role)}
+        return {
+            "service_account_name": self.service_account,
+            "automount_service_account_token": False,
+            "enable_service_links": False,
+            "security_context": self.security_context,
+            "priority_class_name": self.priority_classes.get(role),
+            "termination_grace_period_seconds": self.stop_seconds,
+            "affinity": _one_per_host(selector) if is_core and not self.single_host else None,
+            "topology_spread_constraint": [
+                _spread("topology.kubernetes.io/zone", selector, strict=is_core and self.zones >= MIN_ZONES),
+                _spread("kubernetes.io/hostname", selector, strict=False),
+            ],
+            "container": [self._container() | self._environment(role)],
+            "volume": list(self._volumes(role)),
+        }
+
+    def _container(self) -> dict[str, Any]:
+        cluster = self.cluster
+        health = cluster.health
+        ports = cluster.ports
+        return {
+            "name": "node",
+            "image": self.image,
+            # The pods of one host share its images, including those that were loaded without a registry.
+            "image_pull_policy": "IfNotPresent" if self.single_host else pull_policy(self.image),
+            "command": [escape_template(word) for word in cluster.start_command],
+            "resources": self.resources,
+            "port": [
+                {"name": "application", "container_port": ports.application},
+                {"name": "management", "container_port": ports.management},
+                {"name": "cluster", "container_port": ports.cluster},
+                {"name": "cluster-quic", "container_port": ports.cluster, "protocol": "UDP"},
+                {"name": "swim", "container_port": ports.failure_detection, "protocol": "UDP"},
+                {"name": "health", "container_port": ports.health},
+            ],
+            # There is no liveness probe: the supervisor restarts the node, and only when that is safe.
+            "readiness_probe": {
+                "http_get": {"path": cluster.ready_check.path, "port": cluster.ready_check.port},
+                "period_seconds": health.interval_seconds,
+                "failure_threshold": health.unhealthy_threshold,
+                "timeout_seconds": health.timeout_seconds,
+            },
+            # Keep serving until the load balancers have deregistered the pod.
+            "lifecycle": {"pre_stop": {"exec": {"command": ["sleep", str(self.drain_seconds)]}}},
+            # The pod's status then has the last lines of the log, which say why a node cannot start.
+            "termination_message_policy": "FallbackToLogsOnError",
+            "security_context": CONTAINER_SECURITY,
+            "volume_mount": list(self._mounts()),
+        }
+
+    def _environment(self, role: Role) -> dict[str, Any]:
+        node_id = {"name": "NODE_ID", "value_from": {"field_ref": {"field_path": "metadata.name"}}}
+        own = {"env": [node_id, SLOT_REVISION] if role == "core" else [node_id], "env_from": []}
+        return merge_blocks(
+            own | copy_settings(self.settings), environment_blocks({}, self.secrets.references)
+        )
+
+    def _volumes(self, role: Role) -> Iterator[dict[str, Any]]:
+        if role != "core":  # A core node has a volume claim of this name.
+            yield {"name": "data", "empty_dir": {}}
+        yield {"name": "tmp", "empty_dir": {}}
+        # Running pods notice new core nodes in this file, and restart one at a time (see `resize-cluster.sh`).
+        peers = {"name": self.settings.name, "items": [{"key": "CLUSTER_PEERS", "path": "peers"}]}
+        yield {"name": "peers", "config_map": peers}
+        if self.mounts_secrets:
+            attributes = {"secretProviderClass": STORED_SECRET}
+            yield {
+                "name": "secrets",
+                "csi": {"driver": CSI_DRIVER, "read_only": True, "volume_attributes": attributes},
+            }
+
+    def _mounts(self) -> Iterator[dict[str, Any]]:
+        yield {"name": "data", "mount_path": DATA_PATH}
+        yield {"name": "tmp", "mount_path": "/tmp"}  # noqa: S108 - in the container
+        yield {"name": "peers", "mount_path": "/run/aether", "read_only": True}
+        if self.mounts_secrets:  # The driver syncs the Secret only while a container mounts this volume.
+            yield {"name": "secrets", "mount_path": "/run/secrets/aether", "read_only": True}
+
+
+def _one_per_host(selector: Mapping[str, object]) -> dict[str, object]:
+    return {
+        "pod_anti_affinity": {
+            "required_during_scheduling_ignored_during_execution": [
+                {"topology_key": "kubernetes.io/hostname", "label_selector": selector}
+            ]
+        }
+    }
+
+
+def _spread(topology_key: str, selector: Mapping[str, object], *, strict: bool) -> dict[str, object]:
+    return {
+        "topology_key": topology_key,
+        "max_skew": 1,
+        "when_unsatisfiable": "DoNotSchedule" if strict else "ScheduleAnyway",
+        "label_selector": selector,
+    }

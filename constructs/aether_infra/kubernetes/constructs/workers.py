@@ -1,0 +1,95 @@
+"""The workers' Deployment and its autoscaler."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from cdktf import ITerraformDependable
+from constructs import Construct
+
+from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.kubernetes.constructs.pod import (
+    FOREIGN_ANNOTATIONS,
+)
+from aether_infra.kubernetes.constructs.resource import AddObject, KubernetesResource
+from aether_infra.kubernetes.names import (
+    WORKER_DEPLOYMENT,
+    node_labels,
+)
+from aether_infra.terraform.builtin import DataResource, resource_address
+
+
+def add_workers(
+    scope: Construct,
+    add: AddObject,
+    cluster: AetherCluster,
+    template: Mapping[str, Any],
+    *,
+    autoscaler: bool,
+    after: Sequence[ITerraformDependable],
+) -> KubernetesResource:
+    """Add the workers' Deployment. The runtime manager, if enabled, uses it only as a pod template."""
+    # Enabling the manager makes it adopt the running pods. Disabling it replaces the Deployment.
+    scaling = DataResource(scope, "worker-scaling", input={"by": "autoscaler" if autoscaler else "manager"})
+    # Without workers, nothing else would scale the Deployment to zero.
+    scaled = ["spec[0].replicas"] if cluster.max_workers else []
+    lifecycle: dict[str, Any] = {"ignore_changes": [*scaled, *FOREIGN_ANNOTATIONS]}
+    if autoscaler:
+        lifecycle["replace_triggered_by"] = [resource_address(scaling)]
+    return add(
+        "workers",
+        "deployment_v1",
+        WORKER_DEPLOYMENT,
+        spec={
+            "replicas": str(_min_workers(cluster) if autoscaler else 0),
+            "selector": {"match_labels": node_labels(cluster.name, "worker")},
+            # There may be no capacity for a new pod until an old one has stopped.
+            "strategy": {
+                "type": "RollingUpdate",
+                "rolling_update": {"max_surge": "0", "max_unavailable": "1"},
+            },
+            "template": template,
+        },
+        lifecycle=lifecycle,
+        wait_for_rollout=False,  # The core nodes serve while workers wait for capacity.
+        depends_on=after,
+    )
+
+
+def add_autoscaler(
+    add: AddObject,
+    cluster: AetherCluster,
+    *,
+    cpu_target_millicores: int,
+    scale_out_seconds: int,
+    scale_in_seconds: int,
+) -> None:
+    """Double the workers while CPU usage is high, and remove one per minute once it is low."""
+    target = {"type": "AverageValue", "average_value": f"{cpu_target_millicores}m"}
+    period = min(max(scale_out_seconds, 1), 1800)  # the range that Kubernetes accepts
+    scale_up = {
+        "stabilization_window_seconds": 0,
+        "select_policy": "Max",
+        "policy": [
+            {"type": "Percent", "value": 100, "period_seconds": period},
+            {"type": "Pods", "value": 2, "period_seconds": period},
+        ],
+    }
+    scale_down = {
+        "stabilization_window_seconds": scale_in_seconds,
+        "select_policy": "Max",
+        "policy": [{"type": "Pods", "value": 1, "period_seconds": 60}],
+    }
+    spec = {
+        "min_replicas": _min_workers(cluster),
+        "max_replicas": cluster.max_workers,
+        "scale_target_ref": {"api_version": "apps/v1", "kind": "Deployment", "name": WORKER_DEPLOYMENT},
+        "metric": [{"type": "Resource", "resource": {"name": "cpu", "target": target}}],
+        "behavior": {"scale_up": scale_up, "scale_down": scale_down},
+    }
+    add("autoscaler", "horizontal_pod_autoscaler_v2", WORKER_DEPLOYMENT, spec=spec)
+
+
+def _min_workers(cluster: AetherCluster) -> int:
+    return max(cluster.min_workers, 1)  # The autoscaler needs one pod to measure.

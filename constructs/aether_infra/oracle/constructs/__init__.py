@@ -1,0 +1,1 @@
+"""The constructs and stacks for Oracle Cloud. They run at synthesis."""

@@ -1,0 +1,557 @@
+"""An Aether cluster on Oracle Cloud compute instances."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, Unpack
+
+from attrs import evolve
+from cdktf import TerraformDataSource, TerraformElement, TerraformLocal, TerraformResourceLifecycle, Token
+from constructs import Construct
+
+from aether_infra.cluster.machine import cloud_config, fetch_supervisor
+from aether_infra.cluster.networks import ANYWHERE
+from aether_infra.cluster.tags import CLUSTER, Role, node_tags
+from aether_infra.config.cloud import ScalingConfig
+from aether_infra.oracle.bindings.autoscaling_auto_scaling_configuration import (
+    AutoscalingAutoScalingConfiguration,
+)
+from aether_infra.oracle.bindings.core_instance import CoreInstance
+from aether_infra.oracle.bindings.core_instance_configuration import CoreInstanceConfiguration
+from aether_infra.oracle.bindings.core_instance_pool import CoreInstancePool
+from aether_infra.oracle.bindings.core_volume import CoreVolume
+from aether_infra.oracle.config import DEFAULTS, OracleConfig
+from aether_infra.oracle.constructs.access import add_load_balancers, check_metadata, open_port
+from aether_infra.oracle.constructs.cluster import OracleCluster
+from aether_infra.oracle.constructs.compartment import (
+    Compartment,
+    allow_certificate,
+    allow_volume_key,
+    check_policy_size,
+    pin_volume_key,
+)
+from aether_infra.oracle.constructs.dns import Domain
+from aether_infra.oracle.constructs.instance import (
+    DATA_DEVICE,
+    MAX_USER_DATA_BYTES,
+    attach,
+    encrypts_in_transit,
+    find_machine_image,
+    machine_settings,
+    shape_config,
+    user_data,
+)
+from aether_infra.oracle.constructs.load_balancer import LoadBalancer
+from aether_infra.oracle.constructs.logs import Logs
+from aether_infra.oracle.constructs.network import AnyNetwork, Network, find_services
+from aether_infra.oracle.constructs.registry import Registry
+from aether_infra.oracle.constructs.secrets import NodeSecrets
+from aether_infra.oracle.constructs.security_group import SecurityGroup
+from aether_infra.terraform.addresses import Port, host_address
+from aether_infra.terraform.arguments import find_item_problems, find_references
+from aether_infra.terraform.builtin import DataResource
+from aether_infra.terraform.cluster_construct import ComputeType
+from aether_infra.terraform.outdated_nodes import OutdatedCheck, add_revision, check_core_nodes
+from aether_infra.terraform.protection import add_protection
+from aether_infra.terraform.signature import validated
+from aether_infra.terraform.strings import escape_template, to_expression, to_token
+from aether_infra.terraform.subnet_slots import claim_slot
+from aether_infra.terraform.user_data import check_size, displaced_supervisor
+from aether_infra.terraform.vm_cluster import (
+    CoreNode,
+    Dependencies,
+    VmArguments,
+    VmClusterConstruct,
+    find_volume_problems,
+)
+
+FIRST_ADDRESS: Final = 10
+"""Host number of the first core node in its subnet. The runtime manager uses the previous one."""
+ADDRESSES_PER_CLUSTER: Final = 10
+"""Distance between the first addresses of two clusters in one subnet."""
+FAULT_DOMAINS: Final = 3
+"""Number of fault domains in an availability domain. Source:
+https://docs.oracle.com/en-us/iaas/Content/General/Concepts/regions.htm#fault (as of 2026-11)."""
+MIN_COOLDOWN_SECONDS: Final = 300
+"""Source: https://registry.terraform.io/providers/oracle/oci/8.28.0/docs/resources/autoscaling_auto_scaling_configuration
+(as of 2026-11)."""
+NAME_SCRIPT: Final = """\
+name=$(curl -sSf -m 10 -H 'Authorization: Bearer Oracle' http://169.254.169.254/opc/v2/instance/displayName)"""
+CREATION_ONLY: Final = (
+    "fault_domain",
+    "is_pv_encryption_in_transit_enabled",
+    "launch_volume_attachments",
+    "metadata",
+    "shape",
+    "shape_config",
+    "source_details",
+)
+"""Arguments that would replace or stop all core nodes in one apply, so Terraform ignores changes to them."""
+REVISION_KEY: Final = "aether-revision"
+"""Instance metadata key: the revision of the settings that a core node was created with."""
+POLICY_KEY: Final = "aether-policy"
+"""Instance metadata key: a digest of the policy statements that a node was created with."""
+
+
+class VmCluster(OracleCluster, VmClusterConstruct[CoreInstance, CoreInstancePool]):
+    """An Aether cluster on Oracle Cloud compute instances.
+
+    Each core node is an instance with its own address and data volume. Workers run in an autoscaled instance pool.
+    Oracle cannot change the user data of an instance, so a new image or setting only reaches new instances. Until you
+    have replaced all nodes, every plan and apply prints a warning with the commands to run.
+
+    Instances have no public address. Logging in requires `ssh_public_key`.
+
+    Args:
+        image: container image of the nodes.
+        heap_mib: maximum Java heap of a node, in MiB; default: three quarters of the VM's memory.
+        compartment: the compartment for all resources.
+        network: the network; default: a new one.
+        secrets: secret environment variables of the nodes. Each value is the OCID of a secret in Vault. API keys are
+            generated unless `AETHER_API_KEYS` is among them.
+        zones: the number of availability domains. Existing core nodes stay in theirs.
+        shape: shape of the instances.
+        ocpus: OCPUs of an instance with a flexible shape.
+        memory_gib: memory of an instance with a flexible shape.
+        image_id: OS image of the instances; default: the latest Oracle Linux 9.
+        data_volume_gib: size of a core node's data volume, at least 50 GiB.
+        ssh_public_key: SSH public key of the user `opc`. You must also allow SSH in `security_group`.
+        spot: whether workers use preemptible capacity. Core nodes never do.
+        kms_key_id: Vault key for the volumes; default: Oracle-managed keys.
+        host_name: host name of the applications. A `Domain` gets a DNS record.
+        certificate_id: certificate of the load balancer; default: none, so it serves plain HTTP.
+        idle_timeout_seconds: idle timeout of requests and WebSockets, at most 7200 seconds.
+        logs: log group for the load balancer's access logs; default: a new one.
+        first_address: host number of the first core node in its subnet; default: 10 for the app's first cluster in the
+            subnet, 20 for the second, and so on.
+        registry: the image registry; default: a new one.
+        shared: more arguments, such as `public` and `core_nodes`: see `VmClusterConstruct` and `ClusterConstruct`.
+
+    Attributes:
+        first_address: host number of the first core node in its subnet.
+        security_group: the security group of the instances.
+        load_balancer: the first of `load_balancers`; None if no port is exposed.
+        load_balancers: the load balancer of each exposed port: `application` and `management`.
+        instance_group: the instances as the subject of a policy statement.
+    """
+
+    _COMPUTE_TYPE = ComputeType("oracle", "vm", on_kubernetes=False)
+
+    @validated(extends=VmClusterConstruct, former_names={"machine_image_id": "image_id"})
+    def __init__(
+        self,
+        scope: Construct,
+        id_: str,
+        *,
+        compartment: Compartment,
+        image: str,
+        network: AnyNetwork | None = None,
+        heap_mib: int | None = None,
+        secrets: Mapping[str, str] | None = None,
+        zones: int = 1,
+        shape: str = DEFAULTS.shape,
+        ocpus: int = DEFAULTS.ocpus,
+        memory_gib: int = DEFAULTS.memory_gib,
+        image_id: str | None = None,
+        data_volume_gib: int = DEFAULTS.data_volume_gib,
+        ssh_public_key: str | None = None,
+        spot: bool = DEFAULTS.spot,
+        kms_key_id: str | None = None,
+        host_name: Domain | str | None = None,
+        certificate_id: str | None = None,
+        idle_timeout_seconds: int = DEFAULTS.idle_timeout_seconds,
+        logs: Logs | None = None,
+        first_address: int | None = None,
+        registry: Registry | None = None,
+        **shared: Unpack[VmArguments],
+    ) -> None:
+        problems = [
+            *find_volume_problems(data_volume_gib),
+            *find_item_problems("secrets", secrets, OracleConfig.secret_reference),
+            *find_references(zones=zones, first_address=first_address),
+            *self._find_missing_subnets(network),
+        ]
+        self._idle_timeout_seconds = idle_timeout_seconds
+        super().__init__(scope, id_, image, heap_mib=heap_mib, secrets=secrets, problems=problems, **shared)
+        self._claim_cluster_name(compartment)
+        is_known = shape.endswith(".Flex") and not Token.is_unresolved(memory_gib)
+        self._check_heap(memory_gib * 1024 if is_known else None, "memory_gib")
+        name = self.cluster.name
+        self.compartment = compartment
+        self.kms_key_id = kms_key_id
+        self._data_volume_gib = data_volume_gib
+        self._spot = spot
+        self.network = network or Network(
+            self, "network", compartment=compartment, name=name, kubernetes=False, protect=self.protect
+        )
+        self.registry = registry or self._add_registry()
+        self.secrets = self._add_secrets(secrets)
+        self.instance_group = compartment.add_instance_group(self, "instance-group", name=name)
+        self._principal = (self.instance_group, ())
+        self.policies = self._add_policy(certificate_id)
+        self.services = find_services(self).cidr_block
+        self.security_group = self._node_group = self._add_security_group()
+        self.load_balancers = self._add_load_balancers(host_name, certificate_id, idle_timeout_seconds, logs)
+        self.load_balancer = next(iter(self.load_balancers.values()), None)
+        self.zones = compartment.availability_domains(zones)
+        self.ssh_key = {"ssh_authorized_keys": escape_template(ssh_public_key)} if ssh_public_key else {}
+        self.shape = shape
+        self.shape_config = shape_config(shape, ocpus, memory_gib)
+        self.machine_image_id = image_id or find_machine_image(self, compartment, shape)
+        self._assign_addresses(first_address)
+        self._render_user_data(image_id)
+        self._add_nodes()
+        self._warn_of_outdated_nodes()
+        self._finish(compartment, host_name, logs, registry, network=self.network)
+
+    def _add_secrets(self, given: Mapping[str, str] | None) -> NodeSecrets:
+        """Add the secrets, among them the supervisor if the user data has no room for it."""
+        cluster = self.cluster
+        secrets = NodeSecrets(self, "secrets", compartment=self.compartment, name=cluster.name, given=given)
+        if supervisor := displaced_supervisor(cluster, secrets.given, MAX_USER_DATA_BYTES):
+            secrets.add_supervisor(supervisor)
+        return secrets
+
+    @property
+    def _callers(self) -> dict[Port, Sequence[str]]:
+        """The CIDR ranges that can reach each port."""
+        allowed_cidrs = self._allowed_cidrs
+        if allowed_cidrs is None:
+            allowed_cidrs = [ANYWHERE if self._public else self.network.cidr]
+        return {"application": allowed_cidrs, "management": self._management_cidrs}
+
+    def _add_load_balancers(
+        self,
+        host_name: Domain | str | None,
+        certificate_id: str | None,
+        idle_timeout_seconds: int,
+        logs: Logs | None,
+    ) -> dict[Port, LoadBalancer]:
+        return add_load_balancers(
+            self,
+            self.cluster,
+            self._callers,
+            self.security_group,
+            public=self._public,
+            host_name=host_name,
+            protect=self.protect,
+            compartment=self.compartment,
+            network=self.network,
+            certificate_id=certificate_id,
+            idle_timeout_seconds=idle_timeout_seconds,
+            dependencies=self.policies if certificate_id else (),
+            logs=logs or Logs(self, "logs", compartment=self.compartment, name=self.cluster.name),
+        )
+
+    def _assign_addresses(self, first_address: int | None) -> None:
+        """Give the core nodes consecutive addresses that no other cluster in the subnet uses."""
+        network = self.network
+        subnet = network if isinstance(network, Network) else network.subnet_id("nodes")
+        self.first_address = first_address or (
+            FIRST_ADDRESS + ADDRESSES_PER_CLUSTER * claim_slot(self, subnet, argument="first_address")
+        )
+        self.hosts = {
+            node_id: host_address(network.subnet_cidr("nodes"), self.first_address + index)
+            for index, node_id in enumerate(self.cluster.node_ids)
+        }
+
+    def _render_user_data(self, image_id: str | None) -> None:
+        """Render the user data of both roles, and record the revision that running nodes are compared with."""
+        machine = self._describe_machine(
+            self.hosts, get_name=NAME_SCRIPT, **machine_settings(self.image, self.secrets.script())
+        )
+        if self.secrets.supervisor:
+            machine = fetch_supervisor(machine, f"secret {self.secrets.supervisor.id}")
+        check_size(self.cluster, cloud_config(machine), MAX_USER_DATA_BYTES)
+        self._worker_user_data = user_data(machine)
+        self._core_user_data = user_data(evolve(machine, data_device=DATA_DEVICE))
+        settings = (self.shape, self.shape_config, image_id, self.ssh_key)
+        self._revision = add_revision(self, machine, cloud_config, *settings)
+
+    def _add_nodes(self) -> None:
+        """Add the core nodes, register them with the load balancers, and add the workers."""
+        cluster = self.cluster
+        self.core_scopes = {node_id: Construct(self, node_id) for node_id in cluster.node_ids}
+        self.worker_template: CoreInstanceConfiguration | None = None
+        self._protect_network("subnet-protection", self.network.subnet_id("nodes"))
+        self._add_core_nodes(self.zones, [*self.policies, *self.security_group.rules])
+        for port, load_balancer in self.load_balancers.items():
+            open_port(load_balancer, port, self._callers[port], cluster, self.core_instances.values())
+            for node_id, host in self.hosts.items():
+                load_balancer.add_target(self.core_scopes[node_id], host, [port])
+        self._add_workers(list(self.core_instances.values()))
+
+    @property
+    def application_url(self) -> str:
+        """URL of the deployed applications; empty if they are not exposed."""
+        load_balancer = self.load_balancers.get("application")
+        return load_balancer.url if load_balancer else ""
+
+    @property
+    def management_url(self) -> str:
+        """URL of the management API; empty without `management_cidrs`."""
+        load_balancer = self.load_balancers.get("management")
+        return f"{load_balancer.url}:{self.cluster.ports.management}" if load_balancer else ""
+
+    def _describe_workers(self) -> dict[str, Any]:
+        load_balancer = self.load_balancers.get("application")  # workers do not serve the management API
+        return {
+            "availability_domains": self.zones,
+            "instance_configuration_id": self.worker_template.id if self.worker_template else None,
+            "load_balancer_id": load_balancer.load_balancer.id if load_balancer else None,
+            "backend_sets": {"application": self.cluster.ports.application} if load_balancer else {},
+        }
+
+    def _add_policy(self, certificate_id: str | None) -> list[TerraformElement]:
+        """Add the permissions of instances, volumes and load balancers."""
+        pin_volume_key(self, self.kms_key_id, protect=self.protect)
+        statements = [
+            *self.registry.allow_pull(self.instance_group, self.image),
+            *self.secrets.allow(self.instance_group),
+            *allow_volume_key(self.kms_key_id),
+            *allow_certificate(certificate_id, self.compartment.compartment_id),
+        ]
+        check_policy_size(self, statements)
+        configured = f"local.{TerraformLocal(self, 'policy-statements', statements).friendly_unique_id}"
+        digest = f"${{nonsensitive(sensitive(sha256(jsonencode({configured}))))}}"
+        self._policy_digest = TerraformLocal(self, "policy-digest", digest)
+        needed = to_token(f"distinct(concat({configured}, {self._find_previous_permissions()}))")
+        return self.compartment.add_policy(
+            self, "policy", name=self.cluster.name, statements=Token.as_list(Token.as_any(needed))
+        )
+
+    def _find_previous_permissions(self) -> str:
+        """An expression for the policy's existing permissions to read, for as long as a node may still need them.
+
+        An instance reads the secrets that its user data names at every start, and the user data cannot change. Both
+        lookups run at plan time, so they also cover the workers, which are not in the state.
+        """
+        nodes = TerraformDataSource(self, "instances", terraform_resource_type="oci_core_instances")
+        nodes.add_override("compartment_id", self.compartment.compartment_id)
+        nodes.add_override("filter", [{"name": f"freeform_tags.{CLUSTER}", "values": [self.cluster.name]}])
+        outdated = (
+            f"anytrue([for each in data.oci_core_instances.{nodes.friendly_unique_id}.instances : "
+            f'lookup(each.metadata, "{POLICY_KEY}", "") != local.{self._policy_digest.friendly_unique_id} '
+            'if !startswith(each.state, "TERMINAT")])'
+        )
+        existing = self.compartment.find_statements(self, "existing-policy", name=self.cluster.name)
+        prefix = to_expression(f"Allow {self.instance_group} to read ")
+        return f"[for text in {existing} : text if startswith(lower(text), lower({prefix})) && {outdated}]"
+
+    def _add_security_group(self) -> SecurityGroup:
+        """Allow the nodes to reach each other and Oracle's services."""
+        cluster = self.cluster
+        network = self.network
+        group = SecurityGroup(
+            self,
+            "security-group",
+            compartment=self.compartment,
+            name=f"{cluster.name}-nodes",
+            network=network,
+        )
+        group.allow_from(group)
+        group.allow_services(network, self.services)
+        # Tunnels come from a Bastion, which has an address in the nodes' subnet.
+        for port in (cluster.ports.management, cluster.ports.application):
+            group.add_ingress_rule(network.subnet_cidr("nodes"), port)
+        group.add_ingress_rule(network.cidr, cluster.ports.health)  # for scrapers
+        return group
+
+    def instance_arguments(self, user_data: str, role: Role, node_id: str | None = None) -> dict[str, Any]:
+        """Arguments that core nodes and workers have in common."""
+        cluster = self.cluster
+        tags = node_tags(cluster.name, role, cluster_port=cluster.ports.cluster, node_id=node_id)
+        return {
+            "compartment_id": self.compartment.compartment_id,
+            # A worker's name becomes its node id, so its launcher must choose it. Oracle documents only that a launch
+            # can add parameters that the configuration omits: see `launch_instance_configuration` in the SDK.
+            "display_name": node_id and f"{cluster.name}-{node_id}",
+            "shape": self.shape,
+            "shape_config": self.shape_config,
+            "instance_options": {"are_legacy_imds_endpoints_disabled": True},
+            "is_pv_encryption_in_transit_enabled": encrypts_in_transit(self.shape),
+            "metadata": {
+                "user_data": user_data,
+                POLICY_KEY: self._policy_digest.as_string,
+                **check_metadata(cluster),
+                **self.ssh_key,
+            },
+            "freeform_tags": tags,
+        }
+
+    def _add_core_node(self, node: CoreNode, after: Dependencies) -> Dependencies:
+        scope = self.core_scopes[node.id]
+        arguments = self.instance_arguments(self._core_user_data, "core", node.id)
+        arguments["metadata"][REVISION_KEY] = self._revision.as_string
+        volume = CoreVolume(
+            scope,
+            "data",
+            compartment_id=self.compartment.compartment_id,
+            availability_domain=node.zone,
+            display_name=f"{node.name}-data",
+            size_in_gbs=str(self._data_volume_gib),
+            kms_key_id=self.kms_key_id,
+            lifecycle=TerraformResourceLifecycle(ignore_changes=["availability_domain"]),
+            depends_on=self.policies if self.kms_key_id else None,
+            freeform_tags=node.tags,
+        )
+        add_protection(volume, protect=node.protect)
+        instance = CoreInstance(
+            scope,
+            "Resource",
+            availability_domain=volume.availability_domain,
+            fault_domain=f"FAULT-DOMAIN-{node.index // len(self.zones) % FAULT_DOMAINS + 1}",
+            source_details={
+                "source_type": "image",
+                "source_id": self.machine_image_id,
+                "kms_key_id": self.kms_key_id,
+            },
+            create_vnic_details={
+                "subnet_id": self.network.subnet_id("nodes"),
+                "assign_public_ip": "false",
+                "nsg_ids": [self.security_group.id],
+                "private_ip": self.hosts[node.id],
+            },
+            launch_volume_attachments=[attach(volume, self.shape)],
+            availability_config={"recovery_action": "RESTORE_INSTANCE"},
+            lifecycle=TerraformResourceLifecycle(ignore_changes=list(CREATION_ONLY)),
+            depends_on=after,
+            **arguments,
+        )
+        # Operators update the instance with `-replace`. The volume's protection still blocks removing the node.
+        add_protection(instance, protect=False)
+        self.core_instances[node.id] = instance
+        return [instance]
+
+    def _warn_of_outdated_nodes(self) -> None:
+        addresses = [f"oci_core_instance.{each.friendly_unique_id}" for each in self.core_instances.values()]
+        running = {
+            f"terraform apply -replace={each}": f'lookup({each}.metadata, "{REVISION_KEY}", "")'
+            for each in addresses
+        }
+        advice = "Stop each one first with SOFTSTOP, and check `aether-infra status` before the next:"
+        check_core_nodes(self, self._revision, running, advice)
+        if not (self.worker_group and self.worker_template):
+            return
+        # A pool uses a new instance configuration only for the instances that it launches later.
+        members = TerraformDataSource(
+            self, "pool-members", terraform_resource_type="oci_core_instance_pool_instances"
+        )
+        members.add_override("compartment_id", self.compartment.compartment_id)
+        members.add_override("instance_pool_id", self.worker_group.id)
+        instances = f"data.oci_core_instance_pool_instances.{members.friendly_unique_id}.instances"
+        current = f"oci_core_instance_configuration.{self.worker_template.friendly_unique_id}.id"
+        outdated = (
+            f'[for each in {instances} : "oci compute instance terminate --instance-id ${{each.id}}" '
+            f'if each.instance_configuration_id != {current} && !startswith(lower(each.state), "terminat")]'
+        )
+        message = (
+            "Workers still run their previous image or settings. Once the core nodes are updated, terminate these "
+            "workers one at a time, and the instance pool replaces them:"
+        )
+        OutdatedCheck(self, "workers-updated", outdated, message)
+
+    def _add_worker_template(self) -> CoreInstanceConfiguration:
+        """Add the instance configuration that the pool and the runtime manager launch workers from."""
+        preemption = {"type": "TERMINATE", "preserve_boot_volume": False}
+        launch_details = {
+            **self.instance_arguments(self._worker_user_data, "worker"),
+            "source_details": {
+                "source_type": "image",
+                "image_id": self.machine_image_id,
+                "kms_key_id": self.kms_key_id,
+            },
+            "create_vnic_details": {
+                "subnet_id": self.network.subnet_id("nodes"),
+                "assign_public_ip": False,
+                "nsg_ids": [self.security_group.id],
+            },
+            "preemptible_instance_config": {"preemption_action": preemption} if self._spot else None,
+        }
+        # The provider does not detect the removal of `preemptible_instance_config`.
+        capacity = DataResource(self, "worker-capacity", triggers_replace={"spot": self._spot})
+        return CoreInstanceConfiguration(
+            self,
+            "worker-template",
+            compartment_id=self.compartment.compartment_id,
+            display_name=f"{self.cluster.name}-worker",
+            instance_details={"instance_type": "compute", "launch_details": launch_details},
+            lifecycle=TerraformResourceLifecycle(
+                create_before_destroy=True,
+                replace_triggered_by=[f"terraform_data.{capacity.friendly_unique_id}"],
+            ),
+        )
+
+    def _add_worker_group(self, after: Dependencies) -> CoreInstancePool:
+        self.worker_template = template = self._add_worker_template()
+        targets = []
+        if load_balancer := self.load_balancers.get("application"):
+            targets = [
+                {
+                    "load_balancer_id": load_balancer.load_balancer.id,
+                    "backend_set_name": load_balancer.backend_sets["application"].name,
+                    "port": self.cluster.ports.application,
+                    "vnic_selection": "PrimaryVnic",
+                }
+            ]
+        return CoreInstancePool(
+            self,
+            "workers",
+            compartment_id=self.compartment.compartment_id,
+            display_name=f"{self.cluster.name}-workers",
+            instance_configuration_id=template.id,
+            size=self._min_workers,
+            placement_configurations=[
+                {
+                    "availability_domain": zone,
+                    "primary_vnic_subnets": {"subnet_id": self.network.subnet_id("nodes")},
+                }
+                for zone in self.zones
+            ],
+            load_balancers=targets or None,
+            # The number of workers changes at run time, and Terraform must not reset it.
+            lifecycle=TerraformResourceLifecycle(
+                ignore_changes=["size"] if self.cluster.max_workers else None
+            ),
+            depends_on=after,
+        )
+
+    def _worker_group_id(self, group: CoreInstancePool) -> str:
+        return group.id
+
+    def _add_autoscaler(self, group: CoreInstancePool, scaling: ScalingConfig) -> None:
+        """Scale on the average CPU utilization of the workers, and of the core nodes if workers can relieve them."""
+        cluster = self.cluster
+        if not cluster.max_workers:
+            return
+        target = scaling.cpu_target_percent
+        names = f"*{cluster.name}-worker*"
+        if cluster.release.workers_run_slices:
+            names = f"{cluster.name}-node-*|{names}"
+        rules = [
+            {
+                "display_name": name,
+                "action": {"type": "CHANGE_COUNT_BY", "value": step},
+                "metric": {
+                    "metric_source": "CUSTOM_QUERY",
+                    "metric_compartment_id": self.compartment.compartment_id,
+                    "namespace": "oci_computeagent",
+                    "query": f'CpuUtilization[1m]{{resourceDisplayName =~ "{names}"}}.grouping().mean() {condition}',
+                    "pending_duration": "PT3M",
+                },
+            }
+            for name, step, condition in (("grow", 1, f"> {target}"), ("shrink", -1, f"< {target // 2}"))
+        ]
+        sizes = {"initial": cluster.min_workers, "min": cluster.min_workers, "max": cluster.max_workers}
+        policy = {"display_name": "cpu", "policy_type": "threshold", "capacity": sizes, "rules": rules}
+        cooldown = max(scaling.scale_in_cooldown_seconds, scaling.scale_out_cooldown_seconds)
+        AutoscalingAutoScalingConfiguration(
+            self,
+            "scaling",
+            compartment_id=self.compartment.compartment_id,
+            display_name=f"{cluster.name}-workers",
+            is_enabled=True,
+            cool_down_in_seconds=max(MIN_COOLDOWN_SECONDS, cooldown),
+            auto_scaling_resources={"id": group.id, "type": "instancePool"},
+            policies=[policy | {"is_enabled": True}],
+        )
