@@ -14,11 +14,11 @@ from aether_infra.cluster.cluster import HEAP_PLACEHOLDER
 from aether_infra.compat.deprecated import Renamed
 
 INTERNAL = """
-add_protection aether_cluster allows_other_keys check_command claim_name cloud_config core_metrics dialect
-every_table every_value expiry_warnings find_statements former_name fqn has_key instance_arguments
-joined_command log_filter log_in_script machine_settings manager_settings mount_statement of other_keys
-raw_value ready_check removed_keys replacements resolved_tables restart_on_new_keys runtime_name settings_file
-slot_of stack_names start_command staying_nodes
+add_protection admits_only_own_workers aether_cluster allows_other_keys check_command claim_name cloud_config
+core_metrics dialect every_table every_value expiry_warnings find_statements former_name fqn has_key
+instance_arguments joined_command log_filter log_in_script machine_settings manager_settings mount_statement of
+other_keys raw_value ready_check removed_keys replacements resolved_tables restart_on_new_keys restart_policy
+runtime_name settings_file slot_of stack_names start_command staying_nodes
 """.split()  # noqa: SIM905 - reads better
 """Members that only the package's own classes need."""
 SEE_SIBLING = re.compile(r" See `(\w+)` for the arguments that are not described here\.")
@@ -103,7 +103,7 @@ def add_inherited_entries(_: Any, what: str, __: str, found: Any, ___: Any, line
         return
     text, described = "\n".join([*lines, ""]), read_entries(found, "Args")
     if sibling := SEE_SIBLING.search(described.get("image", "")):
-        package = import_module(found.__module__.rpartition(".")[0])
+        package = import_module(found.__module__.partition(".constructs.")[0])
         described["image"] = described["image"].replace(sibling[0], "")
         described = read_entries(getattr(package, sibling[1]), "Args") | described
     sections = {

@@ -45,7 +45,7 @@ def read_on_instance(directory: Path, fake_cli: str, reference: str) -> str:
     executable = directory / "aws"
     executable.write_text(f"#!/bin/sh\n{fake_cli}\n", encoding="utf-8")
     executable.chmod(0o755)
-    script = files("aether_infra.aws").joinpath("read-secrets.sh").read_text(encoding="utf-8")
+    script = files("aether_infra.aws.deployed").joinpath("read-secrets.sh").read_text(encoding="utf-8")
     environment = {"PATH": f"{directory}:{os.environ['PATH']}", "AWS_DEFAULT_REGION": "us-west-2"}
     command = ["sh", "-euc", f"{script}\nsecret DB '{reference}'"]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=True, timeout=60)

@@ -49,7 +49,9 @@ def test_an_executable_is_checked_for_the_commands_that_run_it(text: str, name: 
 def test_every_executable_of_a_cloud_is_checked_for_an_example(cloud: str) -> None:
     modules = (path.stem for path in Path(aether_infra.__file__).with_name(cloud).glob("remote/[a-z]*.py"))
     defined = [
-        each for name in modules for each in vars(import_module(f"aether_infra.{cloud}.remote.{name}")).values()
+        each
+        for name in modules
+        for each in vars(import_module(f"aether_infra.{cloud}.remote.{name}")).values()
     ]
     sections = [load_config(path).section(cloud) for path in EXAMPLES.glob(f"{cloud}*.toml")]
     checked = {each.name for section in sections for each in check_executables(section)}

@@ -47,11 +47,8 @@ def test_modules_that_moved_to_compat(path):
     ("cloud", "module", "name"),
     [
         ("aws", "fargate", "FargateCluster"),
-        ("azure", "tags", "add_tags"),
-        ("digitalocean", "tags", "add_tags"),
-        ("gcp", "apis", "enable_apis"),
+        ("azure", "vm", "VmCluster"),
         ("kubernetes", "aether_workload", "AetherWorkload"),
-        ("oracle", "tags", "add_tags"),
     ],
 )
 def test_modules_that_moved_within_their_cloud(cloud, module, name):

@@ -15,7 +15,7 @@ from aether_infra.cluster.scripts import strip_comments
 from aether_infra.oracle.constructs.instance import read_scripts
 
 ROOT = Path(__file__).parents[2]
-DIRECTORY = ROOT / "constructs/aether_infra/oracle"
+DIRECTORY = ROOT / "constructs/aether_infra/oracle/deployed"
 FUNCTIONS = strip_comments(read_scripts("install-cli.sh", "instance.sh"))
 HOST = "ocir.eu-frankfurt-1.oci.oraclecloud.com"
 

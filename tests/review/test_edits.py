@@ -68,6 +68,16 @@ def test_a_harmless_change_gets_only_notes(
     assert {each.effect or each.kind for each in cost.findings} == effects
 
 
+def test_a_node_pool_keeps_its_subnets_when_they_are_reordered_and_names_a_removed_one() -> None:
+    subnets = [f"subnet-0123456789abcde1{end}" for end in "1234"]
+    reordered, replaced = (
+        cost_of(Example("aws-eks").edit("private_subnet_ids", subnets[:3], new, SIZES))
+        for new in (subnets[2::-1], subnets[1:])
+    )
+    assert "a zone that is no longer listed" not in f"{reordered.findings}"
+    assert "a zone that is no longer listed" in f"{replaced.findings}"
+
+
 def test_disabling_https_replaces_the_management_listener() -> None:
     context = {"management_cidrs": ["198.51.100.0/24"]}
     cost = cost_of(Example("aws").edit("cloud.domain", "shop.example.com", ABSENT, context))

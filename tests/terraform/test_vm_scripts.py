@@ -13,7 +13,7 @@ from aether_infra.cluster.scripts import read_script, strip_comments
 
 
 @pytest.mark.parametrize(
-    "script", ["azure/deployed/identity.sh", "gcp/deployed/metadata.sh", "oracle/deployed/instance.sh"]
+    "script", ["azure/identity.sh", "gcp/metadata.sh", "oracle/instance.sh"]
 )
 @pytest.mark.parametrize(("value", "printed"), [("p\"a's$s", "DB=p\"a's$s\n"), ("one\ntwo", ""), ("", "")])
 def test_only_single_line_secrets_become_variables(

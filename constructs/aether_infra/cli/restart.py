@@ -44,7 +44,7 @@ def command(name: str | None, target: Target, *, every: bool, force: bool, yes: 
         node = find_node(access, name) if name else None
         if node is None:
             confirm_downtime(access, "restart --all --force" if force else "restart --all", yes=yes)
-        elif node.role == "core" and access.cluster.release.fresh_ids:
+        elif node.role == "core" and not access.cluster.release.restart_policy.is_rolling:
             problem = (
                 f"in Aether {access.cluster.release.name} a restarted core node cannot rejoin on its own"
             )
@@ -67,7 +67,7 @@ def command(name: str | None, target: Target, *, every: bool, force: bool, yes: 
 def confirm_downtime(access: ClusterAccess, command_words: str, *, yes: bool) -> None:
     """Ask for confirmation if the release cannot restart one core node at a time."""
     cluster = access.cluster
-    if cluster.release.fresh_ids and not yes:
+    if not (cluster.release.restart_policy.is_rolling or yes):
         warning = (
             f"Aether {cluster.release.name} restarts all core nodes at once. {cluster.name} in {access.place} "
             "will be down for a few minutes, and loses stream records and entity state."

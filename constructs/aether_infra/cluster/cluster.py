@@ -15,10 +15,7 @@ from attrs import evolve, field, frozen
 
 from aether_infra.cluster.api_keys import KEY_VARIABLES
 from aether_infra.cluster.releases import DEFAULT_RELEASE, Release, release_of_image
-from aether_infra.cluster.slots import CLUSTER_SETTINGS, slot_environment
 from aether_infra.cluster.supervisor import (
-    FIXED_ID_SCRIPTS,
-    SLOT_SCRIPTS,
     compress_supervisor,
     render_supervisor,
 )
@@ -228,7 +225,7 @@ class AetherCluster(AetherClusterShims):
         """
         core_nodes, min_nodes, max_nodes = nodes
         release = release_of_image(image) or DEFAULT_RELEASE
-        if release.fresh_ids and not release.workers and max(min_nodes or 0, max_nodes or 0) > core_nodes:
+        if release.admits_only_own_workers and max(min_nodes or 0, max_nodes or 0) > core_nodes:
             warnings.warn(
                 f"Aether {release.name} cannot admit workers: {name} has core nodes only", stacklevel=2
             )
@@ -342,8 +339,7 @@ class AetherCluster(AetherClusterShims):
         }
         if self.release.api_keys:  # 1.0.0-rc1 requires it, and an image may be newer than its tag suggests
             variables["AETHER_CLUSTER_NAME"] = self.name
-        if self.release.fresh_ids:
-            variables |= slot_environment([*variables, *self.variables])
+        variables |= self.release.restart_policy.environment([*variables, *self.variables])
         own = {name: value for name, value in variables.items() if value}
         return dict(sorted({**own, **self.variables}.items()))
 
@@ -363,7 +359,7 @@ class AetherCluster(AetherClusterShims):
             seconds = self.idle_timeout_seconds + FORWARD_MARGIN_SECONDS
             defaults["app-http"] = {"forward_timeout": f"{seconds}s"}
         fixed: dict[str, Mapping[str, Any]] = {
-            "cluster": {"nodes": self.staying_nodes, **(CLUSTER_SETTINGS if self.release.fresh_ids else {})},
+            "cluster": {"nodes": self.staying_nodes, **self.release.restart_policy.cluster_settings},
             "app-http": {"enabled": True, "port": self.ports.application},
         }
         names = sorted({*self.settings, *defaults, *fixed})  # so that reordering a file restarts no node
@@ -380,7 +376,7 @@ class AetherCluster(AetherClusterShims):
 
         It replaces the entry point of the image, which ignores SIGTERM. The image needs a shell, `wget` and Java.
         """
-        scripts = SLOT_SCRIPTS if self.release.fresh_ids else FIXED_ID_SCRIPTS
+        scripts = self.release.restart_policy.supervisor_scripts
         script = minify_shell(render_supervisor(scripts, self.release.dialect), RESERVED_VARIABLES)
         return ["sh", "-c", script, "start-node", *self.command]
 

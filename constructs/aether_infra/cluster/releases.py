@@ -14,7 +14,7 @@ from typing import Final
 from attrs import evolve, field, frozen
 
 from aether_infra.cluster.dialects import ALPHA, RC1, RC3, RC4, V0_8, Dialect
-from aether_infra.cluster.slots import SLOT_SUFFIX
+from aether_infra.cluster.restart_policy import RestartPolicy, WholeClusterRestarts
 
 
 @frozen(kw_only=True)
@@ -40,7 +40,7 @@ class Release:
     """How long a restarted core node must wait, for the others to drop its previous process. If 0, core nodes
     can also start simultaneously."""
     fresh_ids: bool = False
-    """Whether the cluster rejects the id of a process that has stopped. Core nodes then run in slots (`slots.py`): each
+    """Whether the cluster rejects the id of a process that has stopped. Core nodes then run in slots: each
     process gets a new id, and every update or repair restarts the whole cluster."""
     workers: bool = True
     """Whether workers can join."""
@@ -69,9 +69,19 @@ class Release:
         """The name in the output `runtime`. Older managers read it, and treat an unknown name as the newest line."""
         return self.former_name or self.name
 
+    @property
+    def restart_policy(self) -> RestartPolicy:
+        """How the core nodes are updated and repaired."""
+        return WholeClusterRestarts() if self.fresh_ids else RestartPolicy()
+
+    @property
+    def admits_only_own_workers(self) -> bool:
+        """Whether Aether has workers, but admits only those that its own compute providers create."""
+        return self.fresh_ids and not self.workers
+
     def slot_of(self, node_id: str) -> str:
         """The stable name of a node, such as `node-1`, from the id that Aether reports, such as `node-1-r5f3a09c1`."""
-        return SLOT_SUFFIX.sub("", node_id) if self.fresh_ids else node_id
+        return self.restart_policy.stable_name(node_id)
 
 
 _PREVIEW: Final = Release(

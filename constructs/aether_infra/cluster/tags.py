@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Final, Literal, TypeAlias
 
 CLUSTER: Final = "aether-cluster"
@@ -33,6 +34,23 @@ def node_tags(
     """Build the tags for a task, pod or VM that runs a node. `cluster` is the name of the cluster."""
     tags = {CLUSTER: cluster, ROLE: role, CLUSTER_PORT: str(cluster_port)}
     return tags | ({NODE_ID: node_id} if node_id else {})
+
+
+def role_of(cluster: str, tags: Mapping[str, str]) -> Role | None:
+    """The role of the task, pod or VM with these tags; None unless it is a node of that cluster."""
+    if tags.get(CLUSTER) != cluster or ROLE not in tags:
+        return None
+    return "core" if tags[ROLE] == "core" else "worker"
+
+
+def is_manager_worker(cluster: str, tags: Mapping[str, str]) -> bool:
+    """Whether the runtime manager has created this node. The workers of a scaling group have no template tag."""
+    return role_of(cluster, tags) == "worker" and TEMPLATE in tags
+
+
+def node_id_of(cluster: str, name: str, tags: Mapping[str, str] | None = None) -> str:
+    """The id that a node gives itself: that in its tags, or else its VM's name without the cluster's."""
+    return (tags or {}).get(NODE_ID) or name.removeprefix(f"{cluster}-")
 
 
 def find_pool_label(arguments: object) -> str | None:

@@ -1,4 +1,4 @@
-"""Keeps the old names of moved modules importable, with a `DeprecationWarning`."""
+"""Keeps the old names of moved modules importable."""
 
 from __future__ import annotations
 
@@ -18,6 +18,11 @@ MOVED_MODULES: Final = {
     # Up to 0.7.0.
     "aether_infra.deprecated": ("aether_infra.compat.deprecated", "it is private"),
     "aether_infra.terraform.legacy_state": ("aether_infra.compat.legacy_state", "it is private"),
+    # Up to 0.8.0. The manual has named these modules, so they give no warning.
+    "aether_infra.azure.tags": ("aether_infra.azure.constructs.tags", ""),
+    "aether_infra.digitalocean.tags": ("aether_infra.digitalocean.constructs.tags", ""),
+    "aether_infra.gcp.apis": ("aether_infra.gcp.constructs.apis", ""),
+    "aether_infra.oracle.tags": ("aether_infra.oracle.constructs.tags", ""),
 }
 """Maps the old name of a module to its new name and the advice in the warning."""
 CLOUD_PARTS: Final = ("constructs", "deployed", "remote")
@@ -68,7 +73,8 @@ class _Forwarder:
             ):  # tools probe every module for names such as __file__
                 raise AttributeError(name)
             value = getattr(target, name)
-            warn_deprecated(module.__name__, self._advice)
+            if self._advice:
+                warn_deprecated(module.__name__, self._advice)
             return value
 
         vars(module)["__getattr__"] = forward

@@ -131,7 +131,7 @@ class DigitaloceanNodes(BaseProvider[DigitaloceanSettings]):
         return [
             self._node(
                 labels,
-                each["name"].removeprefix(f"{self._settings.cluster_name}-"),
+                each["name"],
                 id=str(each["id"]),
                 state="starting" if each["status"] == "new" else "running",
                 address=next(
@@ -141,7 +141,7 @@ class DigitaloceanNodes(BaseProvider[DigitaloceanSettings]):
                 created_at=datetime.fromisoformat(each["created_at"]),
             )
             for each, labels in tagged
-            if tags.ROLE in labels
+            if self._is_member(labels)
         ]
 
     def register_target(self, node: Node) -> None:

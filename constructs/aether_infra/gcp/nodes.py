@@ -150,7 +150,9 @@ class GcpNodes(BaseProvider[GcpSettings]):
         )
         with translate_errors("list instances"):
             pages = self._instances.aggregated_list(request, **OPTIONS)
-            instances = [each for _, scope in pages for each in scope.instances if tags.ROLE in each.labels]
+            instances = [
+                each for _, scope in pages for each in scope.instances if self._is_member(each.labels)
+            ]
         return [
             self._node(
                 dict(each.labels),

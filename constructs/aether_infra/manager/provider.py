@@ -80,13 +80,14 @@ class BaseProvider(ABC, Generic[Settings]):
 
     def _is_member(self, labels: Mapping[str, str]) -> bool:
         """Whether an instance with these tags is a node of this cluster."""
-        return labels.get(tags.CLUSTER) == self._settings.cluster_name and tags.ROLE in labels
+        return tags.role_of(self._settings.cluster_name, labels) is not None
 
-    def _node(self, labels: Mapping[str, str], default_node_id: str, **fields: Any) -> Node:
-        """Build a `Node` from an instance's tags and its remaining fields."""
-        is_core = labels[tags.ROLE] == "core"
+    def _node(self, labels: Mapping[str, str], name: str, **fields: Any) -> Node:
+        """Build a `Node` from an instance's tags, its name and its remaining fields."""
+        cluster = self._settings.cluster_name
+        is_core = tags.role_of(cluster, labels) == "core"
         return Node(
-            node_id=labels.get(tags.NODE_ID, default_node_id),
+            node_id=tags.node_id_of(cluster, name, labels),
             role="core" if is_core else "worker",
             outdated=labels.get(tags.TEMPLATE, self._template) != self._template,
             autoscaled=tags.TEMPLATE not in labels,

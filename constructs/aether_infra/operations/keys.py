@@ -83,7 +83,8 @@ def retire_keys(access: ClusterAccess) -> None:
         if keys.key(SERVICE_NAME + PREVIOUS):
             keys = keys.without(OPERATOR_NAME + PREVIOUS, CLIENT_NAME + PREVIOUS)
             _store(rollout, keys)
-            if not access.cluster.release.fresh_ids:  # otherwise no two nodes ever run with different keys
+            # Only during a rolling restart do two nodes run with different keys.
+            if access.cluster.release.restart_policy.is_rolling:
                 rollout.restart_all(_step(keys))
             keys = keys.without(SERVICE_NAME + PREVIOUS)
             _store(rollout, keys)

@@ -47,10 +47,10 @@ class RollingRestart:
             report("Resuming an interrupted restart. Nodes that it restarted are skipped if they are healthy")
         else:
             self.lock.record(Progress(step))
-        if self.access.cluster.release.fresh_ids:
-            self._restart_core_together()
-        else:
+        if self.access.cluster.release.restart_policy.is_rolling:
             self._restart_core_one_at_a_time()
+        else:
+            self._restart_core_together()
         self._restart_all_managers()
         self._restart_all_workers()
 

@@ -7,6 +7,7 @@ from typing import Final, Literal, TypeAlias
 
 from attrs import evolve, field, frozen
 
+from aether_infra.cluster.tags import node_id_of
 from aether_infra.remote.deployment import DeployedCluster
 
 Role: TypeAlias = Literal["core", "worker", "manager"]
@@ -58,7 +59,7 @@ class Inventory(ABC):
 
 def describe_vm(cluster: DeployedCluster, vm_name: str, target: str, reason: str = "") -> PlatformNode:
     """Describe the node on a VM named `<cluster>-node-1`, `<cluster>-worker-…` or `<cluster>-manager`."""
-    name = vm_name.removeprefix(f"{cluster.name}-")
+    name = node_id_of(cluster.name, vm_name)
     role: Role = "worker"
     if name.startswith("node-"):
         role = "core"

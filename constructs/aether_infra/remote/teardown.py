@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Final
 
-from aether_infra.cluster.tags import CLUSTER, ROLE, TEMPLATE
 from aether_infra.progress import report
-from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.nodes import PlatformNode
 from aether_infra.remote.polling import wait_until
 
@@ -61,8 +59,3 @@ class Volumes:
     def list_retained(self) -> list[str]:
         """Name those that have served the cluster, and that the platform is not going to delete."""
         return []
-
-
-def is_manager_worker(cluster: DeployedCluster, tags: Mapping[str, str]) -> bool:
-    """Check for the tags that the manager gives its workers. Those of a scaling group lack the last one."""
-    return tags.get(CLUSTER) == cluster.name and tags.get(ROLE) == "worker" and TEMPLATE in tags

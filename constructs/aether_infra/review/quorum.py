@@ -8,7 +8,7 @@ from typing import Final
 
 from aether_infra.cluster.markers import PROTECTED_SINCE, RESTARTED_AT, RETIRING, SLOTS
 from aether_infra.cluster.resource_types import argument_has_role, core_node_types, has_role
-from aether_infra.cluster.slots import REPAIR_COMMAND
+from aether_infra.cluster.restart_policy import REPAIR_COMMAND
 from aether_infra.cluster.tags import SPOT_POOL, SYSTEM_POOL, find_pool_label
 from aether_infra.review.finding import Effect, Finding, describe_deletion, destructive, note
 from aether_infra.review.plan import Plan, ResourceChange, find_attribute

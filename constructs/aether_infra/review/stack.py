@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from attrs import define, frozen
 
+from aether_infra.cluster.markers import PINNED_LIST
 from aether_infra.cluster.resource_types import provider_arguments
 from aether_infra.review.documents import Block
 from aether_infra.review.plan import find_addresses, find_attribute, find_reachable
@@ -25,6 +26,15 @@ class Postcondition:
 
     condition: str
     error_message: str
+
+
+@frozen
+class PinnedList:
+    """An argument that keeps its first value, and whose items must remain among the allowed ones."""
+
+    argument: str
+    allowed: Sequence[str]
+    message: str
 
 
 @frozen
@@ -96,6 +106,11 @@ class Stack:
     def lifecycle_of(self, address: str) -> Lifecycle:
         """The lifecycle of a resource or of one of its instances, which need not exist."""
         return Lifecycle.of(self.blocks.get(address.partition("[")[0], {}))
+
+    def pinned_list_of(self, address: str) -> PinnedList | None:
+        """The list that a resource pins, if it has recorded one."""
+        recorded = self.blocks.get(address, {}).get("//", {}).get(PINNED_LIST)
+        return PinnedList(**recorded) if recorded else None
 
     def read_block(self, arguments: Mapping[str, Any]) -> Block:
         """The arguments of one of the stack's resources, with the locals that they can refer to."""

@@ -191,7 +191,7 @@ class ClusterConstruct(Component, ClusterConstructShims):
         record_summary(
             self, self.cluster, image, self._secret_references, runs_nodes=self._COMPUTE_TYPE.runs_nodes
         )
-        if self.cluster.release.fresh_ids:
+        if not self.cluster.release.restart_policy.is_rolling:
             DataResource(self, "slots", input=SLOTS)
         self._output: TerraformOutput | None = None
         if not self._COMPUTE_TYPE.cloud:  # A subclass outside this package may never call `_finish`.

@@ -33,7 +33,7 @@ def guard_restarts(scope: Construct, cluster: AetherCluster) -> None:
         input={PROTECTED_SINCE: f"${{{NOW}}}"},
         lifecycle=TerraformResourceLifecycle(ignore_changes=["input"]),
     )
-    if not cluster.release.fresh_ids:
+    if cluster.release.restart_policy.is_rolling:
         return
     triggers = dict(_find_triggers(scope, cluster))
     first_apply.depends_on = list(triggers) or None  # A first deployment that fails can be corrected.

@@ -322,9 +322,7 @@ class FargateCluster(AwsCluster):
             logs=self.logs,
         )
         gate.allow_updates([self.execution_role, self.task_role])
-        if (
-            not self.cluster.release.fresh_ids
-        ):  # in releases with fresh ids, a replaced core node cannot rejoin
+        if self.cluster.release.restart_policy.is_rolling:
             gate.replace_retired_tasks()
         return gate
 

@@ -144,8 +144,9 @@ class Alarms(Component):
 
     def _add(self, name: str, message: str, threshold: int, minutes: int, **settings: Any) -> None:
         """Add an alarm. By default, it fires when the metric is missing or below the threshold for `minutes`."""
-        if self.cluster.release.fresh_ids and name in {"core-node-down", "few-healthy-nodes"}:
-            message += ". The cluster is degraded until you run aether-infra restart --all"
+        advice = self.cluster.release.restart_policy.repair_advice
+        if advice and name in {"core-node-down", "few-healthy-nodes"}:
+            message += f". {advice}"
         self.alarms[name] = CloudwatchMetricAlarm(
             self,
             name,

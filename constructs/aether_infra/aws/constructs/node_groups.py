@@ -17,6 +17,7 @@ from aether_infra.aws.constructs.access import NodeAccess
 from aether_infra.aws.constructs.launch_template import add_launch_template
 from aether_infra.aws.constructs.network import AnyNetwork
 from aether_infra.aws.sizes import is_arm
+from aether_infra.cluster.markers import PINNED_LIST
 from aether_infra.kubernetes.constructs.managed import PoolSpec
 from aether_infra.kubernetes.pools import NODE_POOL, POOL_LABEL, SPOT_POOL
 
@@ -82,6 +83,7 @@ class NodePool(Construct):
         zonal = autoscaled and spec.has_core_nodes
         placements = [[each] for each in subnet_ids] if zonal else [list(subnet_ids)]
         self.node_groups: list[EksNodeGroup] = []
+        zones = _check_zones(spec, subnet_ids)
         for index, subnets in enumerate(placements):
             # Groups are keyed by position. Each keeps its original subnets, even if the zones are reordered.
             parent = Construct(self, f"zone-{index + 1}") if index else self
@@ -110,11 +112,13 @@ class NodePool(Construct):
                     create_before_destroy=True,
                     # The autoscaler owns the size, and changing the subnets would replace all instances at once.
                     ignore_changes=["scaling_config[0].desired_size", "subnet_ids"],
-                    postcondition=[_check_zones(spec, subnet_ids), _check_size(spec, autoscaled=autoscaled)],
+                    postcondition=[zones, _check_size(spec, autoscaled=autoscaled)],
                 ),
                 timeouts={"update": f"{max(60, UPDATE_MINUTES * spec.max_size)}m"},
                 depends_on=[*dependencies, *network.private_routes, *access.security_group.rules],
             )
+            pin = {"argument": "subnet_ids", "allowed": list(subnet_ids), "message": zones.error_message}
+            node_group.add_override(f"//.{PINNED_LIST}", pin)  # The review cannot evaluate the postcondition.
             if not spec.is_system:
                 _attach(parent, node_group, access)
             self.node_groups.append(node_group)

@@ -71,8 +71,9 @@ class RolloutOrder:
 
     def __init__(self, function: LambdaFunction, cluster: AetherCluster, group: SecurityGroup) -> None:
         self._function_name = function.function_name
-        # With fresh ids, every update restarts the whole cluster: see `terraform/restart_guard.py`.
-        self._accepts_outage = "true" if cluster.release.fresh_ids else allows_destructive(function)
+        # `terraform/restart_guard.py` decides about an update that restarts the whole cluster.
+        is_rolling = cluster.release.restart_policy.is_rolling
+        self._accepts_outage = allows_destructive(function) if is_rolling else "true"
         # A direct reference would defer the lookups, and so run the checks, whenever the group's tags change.
         self._group_id = TerraformLocal(function, "security-group", group.id).as_string
         ignored = _IgnoredTags(group.security_group, [TAG_PREFIX + each for each in cluster.node_ids])

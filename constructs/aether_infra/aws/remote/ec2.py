@@ -10,11 +10,11 @@ from attrs import field, frozen
 
 from aether_infra.aws.remote.cli import AwsCli
 from aether_infra.aws.remote.ecs import ManagerTasks, TaskRestarter, Tasks
-from aether_infra.cluster.tags import CLUSTER, NODE_ID, ROLE
+from aether_infra.cluster.tags import CLUSTER, is_manager_worker, node_id_of, role_of
 from aether_infra.remote.nodes import Inventory, PlatformNode, Role, add_missing_core_nodes
 from aether_infra.remote.polling import wait_until
 from aether_infra.remote.restarts import SCRIPT_SECONDS, Restarter, SystemdRestarter
-from aether_infra.remote.teardown import ManagerWorkers, is_manager_worker
+from aether_infra.remote.teardown import ManagerWorkers
 
 UNFINISHED: Final = ("Pending", "InProgress", "Delayed")
 """The statuses of a command invocation that has not ended."""
@@ -44,8 +44,8 @@ class _Instance:
     def tag_values(self) -> dict[str, str]:
         return {tag.key: tag.value for tag in self.tags}
 
-    def describe(self, role: Role) -> PlatformNode:
-        node = PlatformNode(role, self.tag_values.get(NODE_ID, self.instance_id), self.instance_id)
+    def describe(self, cluster: str, role: Role) -> PlatformNode:
+        node = PlatformNode(role, node_id_of(cluster, self.instance_id, self.tag_values), self.instance_id)
         if self.state.name == "running":
             return node
         return node.down(f"{self.state.name} {self.state_reason.message}".strip())
@@ -135,8 +135,12 @@ class Instances(Inventory):
 
     def _find_instances(self, roles: Sequence[Role]) -> list[PlatformNode]:
         instances = _list_instances(self.aws, "pending,running,stopped")
+        cluster = self.aws.cluster.name
         return [
-            each.describe(role) for role in roles for each in instances if each.tag_values.get(ROLE) == role
+            each.describe(cluster, role)
+            for role in roles
+            for each in instances
+            if role_of(cluster, each.tag_values) == role
         ]
 
 
@@ -181,7 +185,7 @@ class ManagerInstances(ManagerWorkers):
                 "worker", each.instance_id, each.instance_id, ready=each.state.name != "shutting-down"
             )
             for each in _list_instances(self.aws, "pending,running,stopping,stopped,shutting-down")
-            if is_manager_worker(self.aws.cluster, each.tag_values)
+            if is_manager_worker(self.aws.cluster.name, each.tag_values)
         ]
 
     def terminate(self, workers: Sequence[PlatformNode]) -> None:

@@ -422,7 +422,7 @@ class VmCluster(AzureCluster, VmClusterConstruct[VirtualMachine, LinuxVirtualMac
     @property
     def _guard(self) -> dict[str, Any] | None:
         """What makes a node skip its update while another core node is down, so that the other one is updated first."""
-        if self.cluster.release.fresh_ids:  # every update restarts the whole cluster
+        if not self.cluster.release.restart_policy.is_rolling:
             return None
         return {"command": quorum_check_command(), "node_ids": list(self.cluster.node_ids)}
 

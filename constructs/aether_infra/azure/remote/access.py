@@ -9,6 +9,7 @@ from typing import Any, ClassVar, Final
 
 from attrs import evolve, field, frozen
 
+from aether_infra.cluster.tags import is_manager_worker
 from aether_infra.kubernetes.remote import access as kubernetes
 from aether_infra.kubernetes.remote.api import ManagedKubernetes
 from aether_infra.remote.access import ClusterAccess
@@ -28,7 +29,7 @@ from aether_infra.remote.nodes import (
 )
 from aether_infra.remote.responses import parse, read
 from aether_infra.remote.restarts import SCRIPT_SECONDS, SystemdRestarter
-from aether_infra.remote.teardown import ManagerWorkers, is_manager_worker
+from aether_infra.remote.teardown import ManagerWorkers
 from aether_infra.remote.tunnels import Tunnels, application_host, find_management_url
 
 AZ: Final = Executable("az", "https://learn.microsoft.com/cli/azure/install-azure-cli")
@@ -247,7 +248,7 @@ class ManagerVms(ManagerWorkers):
             PlatformNode("worker", vm.name, vm.id, ready=vm.provisioning_state != "Deleting")
             for group in sorted({each["resource_group_name"] for each in identities})
             for vm in self._list_vms(group)
-            if is_manager_worker(self.cluster, vm.tags)
+            if is_manager_worker(self.cluster.name, vm.tags)
             and known.intersection(map(str.lower, vm.identity.user_assigned_identities))
         ]
 

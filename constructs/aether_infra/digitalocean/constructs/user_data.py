@@ -79,13 +79,11 @@ def render_user_data(
         addresses: the known core nodes, as `<node id>=<address>`.
         node_id: its node id; None for a worker or the manager.
     """
-    # On releases with fresh ids, a healthy core node can be waiting without a JVM.
-    flag = "slot" if cluster.release.fresh_ids else "member"
     settings = {
         "node_id": node_id or "",
         "node_ids": cluster.node_ids,
         "addresses": ",".join(addresses),
-        "readiness": f":{cluster.ports.health}/{flag}",
+        "readiness": f":{cluster.ports.health}{cluster.release.restart_policy.healthy_path}",
     }
     units = {"aether-exchange.service": EXCHANGE_UNIT}
     if node_id:

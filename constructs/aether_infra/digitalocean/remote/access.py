@@ -15,7 +15,7 @@ from typing import Any, ClassVar, Final
 
 from attrs import field, frozen
 
-from aether_infra.cluster.tags import CLUSTER
+from aether_infra.cluster.tags import CLUSTER, is_manager_worker
 from aether_infra.digitalocean.deployed.exchange import INTERVAL_SECONDS, METADATA, PORT
 from aether_infra.kubernetes.remote import access as kubernetes
 from aether_infra.kubernetes.remote.api import ManagedKubernetes
@@ -36,7 +36,7 @@ from aether_infra.remote.nodes import (
 )
 from aether_infra.remote.responses import parse, read
 from aether_infra.remote.restarts import SCRIPT_SECONDS, SystemdRestarter
-from aether_infra.remote.teardown import ManagerWorkers, is_manager_worker
+from aether_infra.remote.teardown import ManagerWorkers
 from aether_infra.remote.tunnels import LOOPBACK, Tunnels
 
 DOCTL: Final = Executable("doctl", "https://docs.digitalocean.com/reference/doctl/how-to/install/")
@@ -328,7 +328,7 @@ class ManagerDroplets(ManagerWorkers):
         return [
             PlatformNode("worker", each.name, each.id)
             for each in self.droplets.list_tagged()
-            if is_manager_worker(self.cluster, dict(tag.partition(":")[::2] for tag in each.tags))
+            if is_manager_worker(self.cluster.name, dict(tag.partition(":")[::2] for tag in each.tags))
         ]
 
     def terminate(self, workers: Sequence[PlatformNode]) -> None:

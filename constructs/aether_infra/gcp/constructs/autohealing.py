@@ -5,11 +5,19 @@ from __future__ import annotations
 from shlex import join
 from typing import Final
 
-from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.cluster import AetherCluster, TrafficCheck
 from aether_infra.cluster.machine import CONFIG_DIRECTORY, UNIT_DIRECTORY
 
 HEALTH_PORT: Final = 1000
 HEALTH_UNIT: Final = "aether-health.service"
+
+
+def liveness_check(cluster: AetherCluster) -> TrafficCheck:
+    """The node's port and path that the health check reaches in the end."""
+    policy = cluster.release.restart_policy
+    if policy.waits_without_java:
+        return TrafficCheck(port=cluster.ports.health, path=policy.healthy_path)
+    return TrafficCheck(port=cluster.ports.management, path=cluster.release.liveness_path)
 
 
 def health_files(cluster: AetherCluster) -> dict[str, str]:
@@ -18,9 +26,7 @@ def health_files(cluster: AetherCluster) -> dict[str, str]:
     Until then the VM is unhealthy, so the rolling update does not move on to the next core node.
     """
     check = join(["docker", "exec", "aether", *cluster.joined_command])
-    # On releases with fresh ids, a core node can be waiting without a JVM, and only its supervisor responds.
-    port = cluster.ports.health if cluster.release.fresh_ids else cluster.ports.management
-    rule = f"-p tcp --dport {HEALTH_PORT} -j REDIRECT --to-ports {port}"
+    rule = f"-p tcp --dport {HEALTH_PORT} -j REDIRECT --to-ports {liveness_check(cluster).port}"
     script = f"until {check}; do\n    sleep 5\ndone\niptables -w -t nat -A PREROUTING {rule}\n"
     unit = f"""\
 [Unit]

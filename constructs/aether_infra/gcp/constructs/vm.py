@@ -36,7 +36,7 @@ from aether_infra.config.checks import number
 from aether_infra.config.cloud import ScalingConfig
 from aether_infra.gcp.config import DEFAULT_MACHINE_TYPE, DEFAULTS, MAX_ZONES, GcpConfig
 from aether_infra.gcp.constructs.access import NodeAccess
-from aether_infra.gcp.constructs.autohealing import HEALTH_PORT, HEALTH_UNIT, health_files
+from aether_infra.gcp.constructs.autohealing import HEALTH_PORT, HEALTH_UNIT, health_files, liveness_check
 from aether_infra.gcp.constructs.backends import Backends, add_backends
 from aether_infra.gcp.constructs.cluster import GoogleCluster, find_load_balancer_problems, internal_network
 from aether_infra.gcp.constructs.instance_template import LOG_IN, SCRIPTS, add_instance_template, needs_room
@@ -265,7 +265,7 @@ class VmCluster(
         return Backends(
             health_check=cluster.health,
             health_port=HEALTH_PORT,
-            health_path="/slot" if cluster.release.fresh_ids else cluster.release.liveness_path,
+            health_path=liveness_check(cluster).path,
             deregistration_delay_seconds=self._shutdown.deregistration_delay_seconds,
         )
 

@@ -12,6 +12,7 @@ from typing import Final
 
 from attrs import field, frozen
 
+from aether_infra.cluster.tags import is_manager_worker
 from aether_infra.kubernetes.remote import access as kubernetes
 from aether_infra.kubernetes.remote.api import ManagedKubernetes
 from aether_infra.remote.access import ClusterAccess
@@ -24,7 +25,7 @@ from aether_infra.remote.logs import LogEntry, LogSource
 from aether_infra.remote.nodes import Inventory, PlatformNode, Role, add_missing_core_nodes, describe_vm
 from aether_infra.remote.responses import read
 from aether_infra.remote.restarts import SCRIPT_SECONDS, SystemdRestarter
-from aether_infra.remote.teardown import ManagerWorkers, is_manager_worker
+from aether_infra.remote.teardown import ManagerWorkers
 from aether_infra.remote.tunnels import Tunnels, find_management_url
 
 # Without --quiet, gcloud prompts to enable a disabled API.
@@ -220,7 +221,7 @@ class ManagerVms(ManagerWorkers):
     def find(self) -> list[PlatformNode]:
         """List the VMs, whatever their status."""
         vms = self.vms.list_in_region() if self._owns_vms else ()
-        nodes = (vm.describe(self.cluster) for vm in vms if is_manager_worker(self.cluster, vm.labels))
+        nodes = (vm.describe(self.cluster) for vm in vms if is_manager_worker(self.cluster.name, vm.labels))
         return [PlatformNode("worker", node.name, node.target) for node in nodes]
 
     def terminate(self, workers: Sequence[PlatformNode]) -> None:

@@ -463,7 +463,7 @@ class AetherWorkload(ClusterConstruct):
         self, core_nodes: StatefulSet, namespace: str, *, rollout_gate: bool
     ) -> list[DataResource]:
         """Add the rollout gate, and return what fails if an update is unfinished."""
-        if self.cluster.release.fresh_ids:  # every update restarts the whole cluster
+        if not self.cluster.release.restart_policy.is_rolling:
             return []
         core_nodes.record_revision()  # also without a gate, so that switching it restarts nothing
         if not rollout_gate:

@@ -24,7 +24,7 @@ from aether_infra.cluster.api_keys import (
     format_api_key,
     list_keys,
 )
-from aether_infra.cluster.tags import CLUSTER, ROLE
+from aether_infra.cluster.tags import is_manager_worker, role_of
 from aether_infra.kubernetes.remote import access as kubernetes
 from aether_infra.kubernetes.remote.api import ManagedKubernetes
 from aether_infra.remote.access import ClusterAccess
@@ -45,7 +45,7 @@ from aether_infra.remote.nodes import (
 from aether_infra.remote.polling import wait_until
 from aether_infra.remote.responses import read
 from aether_infra.remote.restarts import SCRIPT_SECONDS, Restarter, wait_for_replacement
-from aether_infra.remote.teardown import ManagerWorkers, is_manager_worker
+from aether_infra.remote.teardown import ManagerWorkers
 from aether_infra.remote.tunnels import LOOPBACK, Tunnels, application_host, find_management_url
 
 OCI: Final = Executable("oci", "https://docs.oracle.com/iaas/Content/API/SDKDocs/cliinstall.htm")
@@ -270,8 +270,8 @@ class OracleInstances(Inventory):
         self.oci.run(f"compute instance terminate --force --instance-id {node.target}")
 
     def _is_running_worker(self, instance: _Instance) -> bool:
-        tags = {CLUSTER: self.cluster.name, ROLE: "worker"}
-        return instance.lifecycle_state == "RUNNING" and tags.items() <= instance.freeform_tags.items()
+        role = role_of(self.cluster.name, instance.freeform_tags)
+        return instance.lifecycle_state == "RUNNING" and role == "worker"
 
 
 @frozen
@@ -295,7 +295,7 @@ class ManagerInstances(ManagerWorkers):
         workers = []
         for each in self.instances.list_in_compartment():
             if each.lifecycle_state == "TERMINATED" or not is_manager_worker(
-                self.cluster, each.freeform_tags
+                self.cluster.name, each.freeform_tags
             ):
                 continue
             is_changing = each.lifecycle_state in CHANGING
