@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import atexit
+import gc
 import glob
 import os
 import sys
@@ -32,6 +34,8 @@ from aether_infra.progress import printable
 DEFAULT_CONFIG: Final = Path("aether.toml")
 SAMPLE: Final = Path("apps/examples/aws.toml")
 """The fallback for a checkout that has no `aether.toml`."""
+GC_THRESHOLD: Final = 200_000
+"""New objects between two collections. One cluster needs fewer."""
 
 
 class FleetError(AetherInfraError):
@@ -134,7 +138,10 @@ def render_stacks(
 
 
 def main() -> None:
-    """Synthesize the configurations in `$AETHER_CONFIG` to `$CDKTF_OUTDIR`."""
+    """Synthesize the configurations in `$AETHER_CONFIG` to `$CDKTF_OUTDIR`, as a program of its own."""
+    # Nearly all objects live until the end. Searching them for garbage, also at exit, takes a tenth of the time.
+    gc.set_threshold(GC_THRESHOLD)
+    atexit.register(gc.freeze)
     try:
         pattern = os.environ.get("AETHER_CONFIG")
         paths = find_configs(pattern)

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import ast
 import re
+from collections.abc import Iterator
 from functools import cache
 from importlib.resources import files
+from typing import Final
+
+COMMENT: Final = re.compile(r"(?:^|\s)#(?:\s.*)?$")
 
 
 def read_script(name: str, package: str = "aether_infra.cluster") -> str:
@@ -27,7 +31,7 @@ def strip_comments(script: str) -> str:
 def strip_python_comments(script: str) -> str:
     """Remove docstrings, comments and blank lines from a Python script. Comments are found as in a shell script."""
     lines = script.splitlines()
-    for node in ast.walk(ast.parse(script)):
+    for node in _walk_statements(ast.parse(script)):
         if (
             isinstance(node, ast.Expr)
             and isinstance(node.value, ast.Constant)
@@ -40,6 +44,14 @@ def strip_python_comments(script: str) -> str:
     return stripped
 
 
+def _walk_statements(parent: ast.AST) -> Iterator[ast.AST]:
+    """Like `ast.walk`, but without the expressions, which are most of a tree and contain no statements."""
+    for node in ast.iter_child_nodes(parent):
+        if not isinstance(node, ast.expr):
+            yield node
+            yield from _walk_statements(node)
+
+
 def _join_lines(lines: list[str]) -> str:
-    code = (re.sub(r"(?:^|\s)#(?:\s.*)?$", "", line).rstrip() for line in lines)
+    code = ((COMMENT.sub("", line) if "#" in line else line).rstrip() for line in lines)
     return "".join(f"{line}\n" for line in code if line)

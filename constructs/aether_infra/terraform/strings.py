@@ -27,6 +27,8 @@ MAP_TOKEN: Final = re.compile(r"&\{TfToken\[[\w:.-]+]}")
 """Matches the key by which cdktf represents a map that is unknown until apply."""
 SMALLEST_NUMBER: Final = -1e280
 """cdktf represents unknown numbers as floats below this value."""
+LONG_TEXT: Final = 10_000
+"""Characters. Only a script is longer."""
 
 
 def contains_unknown(*values: object) -> bool:
@@ -46,8 +48,14 @@ def encode_json(value: Any) -> str:
     """Encode a value, which may contain tokens of any type, exactly as Terraform's `jsonencode` does."""
     expression = to_expression(value)
     if TOKEN.search(expression):
-        return f"${{{MARK}jsonencode({expression})}}"
+        return f"${{{MARK}jsonencode({_hide_long_text(expression)})}}"
     return escape_template(jsonencode(value))
+
+
+def _hide_long_text(expression: str) -> str:
+    """Turn each long part into a token. cdktf takes quadratic time for the braces in a string that has tokens."""
+    parts = TOKEN.split(expression)
+    return "".join(Token.as_string(Token.as_any(each)) if len(each) > LONG_TEXT else each for each in parts)
 
 
 def encode_base64(text: str, *, gzip: bool = False) -> str:

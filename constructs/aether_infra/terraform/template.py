@@ -9,7 +9,10 @@ from typing import Any, Final
 START: Final = re.compile(r"\$\$\{|%%\{|[$%]\{")
 MARK: Final = "/*}*/"
 """The comment that starts our expressions. `strings.py` explains why."""
-ESCAPES: Final = {'"': '\\"', "\\": "\\\\", "\n": "\\n", "\r": "\\r", "\t": "\\t"}
+ESCAPES: Final = str.maketrans(
+    {chr(code): f"\\u{code:04x}" for code in range(ord(" "))}
+    | {'"': '\\"', "\\": "\\\\", "\n": "\\n", "\r": "\\r", "\t": "\\t"}
+)
 CHARACTERS: Final = {"n": "\n", "r": "\r", "t": "\t"}
 
 
@@ -65,7 +68,7 @@ def jsonencode(value: Any) -> str:
 
 def quote(text: str) -> str:
     """Escape the literal part of a template for use between quotes."""
-    return re.sub(r'[\x00-\x1f"\\]', lambda each: ESCAPES.get(each[0], f"\\u{ord(each[0]):04x}"), text)
+    return text.translate(ESCAPES)
 
 
 def unquote(text: str) -> str:
