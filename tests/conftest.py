@@ -59,6 +59,8 @@ def pytest_configure(config: pytest.Config) -> None:
         config.add_cleanup(directory.cleanup)
         os.environ[CACHE_VARIABLE] = directory.name
         use_wrapped_mirrors(Path(directory.name))
+        # `App()` creates these directories, and fails if another worker does so at the same moment.
+        Path("cdktf.out/stacks").mkdir(parents=True, exist_ok=True)
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

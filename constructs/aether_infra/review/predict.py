@@ -43,6 +43,9 @@ class Prediction:
     remote_outputs: Outputs
     """Those of the stack whose state this one reads."""
     _changes: dict[str, ResourceChange] = field(factory=dict, init=False)
+    _old_inputs: dict[str, Any] = field(factory=dict, init=False)
+    _new_inputs: dict[str, Any] = field(factory=dict, init=False)
+    """The value of each reference that is not to a resource. A rollout gate's locals use each other many times."""
 
     def plan(self) -> Plan:
         """Predict the change to every resource."""
@@ -208,7 +211,10 @@ class Prediction:
 
     def _look_up_old(self, reference: Reference) -> Any:
         if not _refers_to_resource(reference):
-            return _look_up_input(reference, self.old, self.remote_outputs.old, self._resolve_old)
+            if reference.text not in self._old_inputs:
+                found = _look_up_input(reference, self.old, self.remote_outputs.old, self._resolve_old)
+                self._old_inputs[reference.text] = found
+            return self._old_inputs[reference.text]
         value = find_attribute(self.old.blocks.get(reference.address), reference.names)
         if value is not None:
             return self._resolve_old(value)
@@ -220,7 +226,10 @@ class Prediction:
         if not _refers_to_resource(reference):
             if self._is_read_during_apply(reference):
                 return UNKNOWN
-            return _look_up_input(reference, self.new, self.remote_outputs.new, self._resolve_new)
+            if reference.text not in self._new_inputs:
+                found = _look_up_input(reference, self.new, self.remote_outputs.new, self._resolve_new)
+                self._new_inputs[reference.text] = found
+            return self._new_inputs[reference.text]
         if reference.address not in self.new.resources:  # The string only looks like a reference.
             return reference.text
         return _look_up_planned(reference, self._predict(reference.address))
