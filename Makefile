@@ -17,6 +17,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 # `.ci/run` sets REPORT, to check which tests were skipped.
 pytest = pytest $(if $(REPORT),--junitxml=$(REPORT))
+fast_pytest = $(pytest) -n auto --dist worksteal --ignore tests/integration
 # More processes than cores, because Terraform waits most of the time.
 slow_pytest = $(pytest) -n 6 --dist worksteal --timeout 2400 --durations 40
 
@@ -29,12 +30,12 @@ synth: setup ## write Terraform JSON to cdktf.out/
 	cdktf synth
 
 .PHONY: test
-test: setup ## run the fast tests
-	$(pytest) -n auto --dist worksteal --ignore tests/integration $(ARGS)
+test: setup ## run the fast tests, with one shell and the first case of each matrix
+	$(fast_pytest) -m "not (slow or terraform or further)" --quiet -r fE $(ARGS)
 
 .PHONY: coverage
-coverage: setup ## run the fast tests with branch coverage, and fail below the floor in pyproject.toml
-	$(pytest) -n auto --dist worksteal --ignore tests/integration --cov $(ARGS)
+coverage: setup ## run all cases of the fast tests with branch coverage, and fail below the floor in pyproject.toml
+	$(fast_pytest) --cov $(ARGS)
 
 .PHONY: test-slow
 test-slow: setup environments ## run the slow and integration tests, except those that are marked weekly

@@ -32,6 +32,10 @@ IGNORED = ("AETHER_", "CDKTF_", "JSII_", "NODE_", "PYTHON")
 """Prefixes of environment variables that would affect the measurement."""
 MIN_SPEEDUP = 10
 """A speedup below this is a regression rather than noise."""
+MAX_OVERHEAD = 2
+"""The most CPU time of the aws program, as a multiple of the baseline's."""
+STOCK_RUNS = 5
+"""Each takes about 20 s."""
 
 
 @define
@@ -123,6 +127,18 @@ def print_report(programs: dict[str, Program]) -> None:
     print(f"\nEach cluster of the largest fleet takes {wall:.3f} s ({cpu:.3f} s of CPU time).")
 
 
+def check_targets(cpu_seconds: dict[str, float]) -> None:
+    """Compare the aws program with stock cdktf and with the baseline, and fail if it misses a target."""
+    speedup = cpu_seconds["aws, stock cdktf"] / cpu_seconds["aws, cdktf"]
+    overhead = cpu_seconds["aws, cdktf"] / cpu_seconds[BASELINE]
+    print(f"In CPU time, aws is {speedup:.1f} times as fast as with stock cdktf.")
+    print(f"It takes {overhead:.2f} times as much as the empty stack.")
+    if speedup < MIN_SPEEDUP:
+        raise SystemExit(f"aws is less than {MIN_SPEEDUP} times as fast as with stock cdktf")
+    if overhead > MAX_OVERHEAD:
+        raise SystemExit(f"aws takes more than {MAX_OVERHEAD} times the CPU time of the empty stack")
+
+
 def main() -> None:
     """Measure the programs in interleaved runs, and print a table."""
     parser = argparse.ArgumentParser(description=__doc__)
@@ -145,7 +161,8 @@ def main() -> None:
         directory = Path(name)
         for program in reversed(programs.values()):
             program.run(directory)  # fills the caches
-        stock = programs["aws, stock cdktf"] = Program(SYNTH, 1, programs["aws, cdktf"].variables | STOCK)
+        variables = programs["aws, cdktf"].variables | STOCK
+        programs["aws, stock cdktf"] = Program(SYNTH, min(STOCK_RUNS, options.runs), variables)
         for size, runs in ({1: 1} if options.quick else FLEETS).items():
             variables = {"AETHER_CONFIG": write_fleet(directory, size)}
             programs[f"fleet of {size}"] = Program(SYNTH, min(runs, options.runs), variables)
@@ -154,10 +171,7 @@ def main() -> None:
                 if number < program.runs:
                     program.measure(directory)
     print_report(programs)
-    speedup = median(stock.cpu_seconds) / median(programs["aws, cdktf"].cpu_seconds)
-    print(f"In CPU time, aws is {speedup:.1f} times as fast as with stock cdktf.")
-    if speedup < MIN_SPEEDUP:
-        raise SystemExit(f"aws is less than {MIN_SPEEDUP} times as fast as with stock cdktf")
+    check_targets({name: median(each.cpu_seconds) for name, each in programs.items()})
 
 
 if __name__ == "__main__":

@@ -50,6 +50,7 @@ LONGEST = (
 )
 CLUSTERS = ("cluster/test_running_clusters.py", "cluster/test_slots.py")
 """Tests that run a cluster in real time. Many of them at once starve each other, so two workers start with all."""
+_started_matrices: set[str] = set()
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -64,9 +65,14 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Mark all integration tests as slow, because `make test` does not collect their directory."""
+    """Mark what `make test` leaves out: all integration tests, and the cases of a matrix after its first."""
     if item.path.is_relative_to(ROOT / "tests/integration"):
         item.add_marker(pytest.mark.slow)
+    if item.get_closest_marker("matrix") and not item.get_closest_marker("slow"):
+        test = item.nodeid.partition("[")[0]
+        if test in _started_matrices:
+            item.add_marker(pytest.mark.further)
+        _started_matrices.add(test)
 
 
 @pytest.hookimpl(trylast=True)  # after tests have been deselected

@@ -212,6 +212,7 @@ def simulate(tmp_path, monkeypatch):
     return simulate
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     "seed",
     [
@@ -224,6 +225,7 @@ def test_random_scenario(simulate, seed):
     simulate(seed, play)
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("starter", ["CLI", "supervisor"])
 def test_an_instance_that_fails_later_is_replaced_while_the_others_serve(simulate, starter):
     def check(simulation: Simulation) -> None:

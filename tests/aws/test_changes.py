@@ -30,6 +30,7 @@ def test_the_gate_waits_again_whenever_ecs_replaces_a_task(synthesize: Any) -> N
     assert [each.creates for each in changes if each.type == "aws_lambda_invocation"] == [True] * 6
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     "config", ['[cloud.aws]\nnat = "none"', ROOT / "apps/examples/aws-eks.toml"], ids=["fargate", "eks"]
 )
@@ -73,6 +74,7 @@ def test_new_ec2_workers_start_after_the_core_nodes_and_before_old_workers_termi
     assert preferences["min_healthy_percentage"] == 100 < preferences["max_healthy_percentage"]
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(("config", "type_"), [(FARGATE, "ecs_service"), (EC2, "autoscaling_group")])
 def test_the_manager_takes_over_the_worker_group(synthesize: Any, config: str, type_: str) -> None:
     old, new = synthesize(config), synthesize(MANAGER + config)
@@ -83,6 +85,7 @@ def test_the_manager_takes_over_the_worker_group(synthesize: Any, config: str, t
     assert not new.resources("autoscaling_policy") | new.resources("appautoscaling_policy")
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("config", [FARGATE, EC2])
 def test_retiring_nodes_are_not_protected(synthesize: Any, config: str) -> None:
     retiring = synthesize(f"cluster.nodes = 5\ncloud.retiring_nodes = 2\n{config}")

@@ -115,6 +115,7 @@ def test_an_existing_network_is_checked(build: Callable[..., Any]) -> None:
     assert "enableDnsHostnames" in vpc["lifecycle"]["postcondition"][0]["error_message"]
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("class_", [aws.FargateCluster, aws.Ec2Cluster, aws.EksCluster])
 def test_arguments_accept_values_that_are_unknown_until_apply(build: Callable[..., Any], class_: Any) -> None:
     def add(stack: Any) -> None:

@@ -59,6 +59,7 @@ def rejection(aws: Any, service: str, operation: str, **arguments: Any) -> str:
     return str(error.value)
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("service", "operation", "arguments", "message"),
     [

@@ -5,8 +5,10 @@ from __future__ import annotations
 from typing import Any
 
 import iam
+import pytest
 
 
+@pytest.mark.matrix
 def test_policies_name_actions_conditions_and_resources_that_exist(stacks: dict[str, Any]) -> None:
     problems = [
         f"{name}: {problem}"

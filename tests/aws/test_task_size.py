@@ -30,6 +30,7 @@ def container_definitions(arguments: Arguments) -> list[str]:
     return [each["container_definitions"] for each in definitions.values()]
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("arguments", REFERENCES.values(), ids=REFERENCES)
 def test_referenced_values_have_room(arguments: Arguments) -> None:
     assert max(map(len, container_definitions(arguments))) <= MAX_TASK_DEFINITION_BYTES - ROOM_BYTES

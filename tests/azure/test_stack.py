@@ -500,6 +500,7 @@ def test_the_manager_can_run_on_the_system_pool(synthesize: Synthesize) -> None:
     ]
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("value", ["web", "a,b", "a|,b|"])
 def test_aks_data_disks_get_the_tags(synthesize: Synthesize, value: str) -> None:
     workload = synthesize(f'cloud.tags.team = "{value}"\n{AKS}')["azure-workload"]

@@ -335,6 +335,7 @@ def test_jar_that_an_earlier_run_uploaded_is_still_a_change(nodes, fake, build):
     assert nodes.greet() == "Howdy, you!"
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("version", "targets"), [("1.0.0", ["1.0.0 (other build)"] * 2), ("1.1.0", ["1.0.0", "1.1.0"])]
 )
@@ -439,6 +440,7 @@ def test_all_of_mavens_jars_are_accepted(nodes, build, tmp_path):
     assert nodes.greet() == "Hello, you!"
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("manifest", "files", "message"),
     [
@@ -467,6 +469,7 @@ def test_jar_is_rejected_before_anything_changes(fake, build, manifest, files, m
     assert not fake.config
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("files", "warning"),
     [
@@ -482,6 +485,7 @@ def test_jar_is_deployed_with_a_warning(fake, build, files, warning, capsys):
     assert fake.loaded
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("repositories", "published", "arguments", "code", "message"),
     [
@@ -528,6 +532,7 @@ def test_jar_that_java_cannot_read(build, offset, value, capsys):
     assert "Java cannot read" in capsys.readouterr().err
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("damage", "message"),
     [

@@ -361,6 +361,7 @@ def test_destroy_removes_protection_workers_volumes_workload_and_infrastructure_
     ).read_text("utf-8")
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     "answers",
     [{"doctl compute droplet list": [{"id": 1, "name": "shop"}]}, {"doctl compute volume list": None}],
@@ -613,6 +614,7 @@ def test_deploy_and_restart_exclude_each_other(
     assert cli_locks.read(project.bin)[0] == ""
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("command", ["kubectl create", "doctl kubernetes cluster kubeconfig show"])
 def test_deploy_needs_no_access_to_the_lock(
     command: str, project: Deployment, capsys: pytest.CaptureFixture[str]

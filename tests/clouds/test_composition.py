@@ -26,6 +26,7 @@ every_class = pytest.mark.parametrize(
 )
 
 
+@pytest.mark.matrix
 @every_class
 def test_two_clusters_share_a_network_and_one_depends_on_the_other(cloud: str, class_name: str) -> None:
     document = render(cloud, class_name, two_in_one_network)["shop"]
@@ -41,6 +42,7 @@ def test_two_clusters_share_a_network_and_one_depends_on_the_other(cloud: str, c
     assert len(moved) == len(set(moved))
 
 
+@pytest.mark.matrix
 @every_class
 def test_parts_from_another_stack_are_deployed_first(cloud: str, class_name: str) -> None:
     rendered = render(cloud, class_name, parts_from_another_stack)
@@ -50,6 +52,7 @@ def test_parts_from_another_stack_are_deployed_first(cloud: str, class_name: str
     assert {each for block in blocks.values() for each in block.get("depends_on", ())} <= blocks.keys()
 
 
+@pytest.mark.matrix
 @every_class
 def test_the_alias_reaches_every_resource_and_data_source(cloud: str, class_name: str) -> None:
     name = PROVIDERS[cloud].source.partition("/")[2]
@@ -63,6 +66,7 @@ def test_the_alias_reaches_every_resource_and_data_source(cloud: str, class_name
         assert provider.startswith("oci.home") if is_home else provider == f"{name}.other", address
 
 
+@pytest.mark.matrix
 @every_class
 def test_unknown_values_reach_the_stack(cloud: str, class_name: str) -> None:
     document = render(cloud, class_name, unknown_values)["shop"]

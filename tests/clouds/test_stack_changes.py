@@ -43,6 +43,7 @@ def add_two_clusters(stack: TeamStack, *, public: bool, protect: bool) -> None:
     stack.add_cluster("billing", **parts)
 
 
+@pytest.mark.matrix
 @every_class
 @pytest.mark.parametrize("public", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_one_of_two_clusters_can_be_unprotected(cloud: str, class_name: str, *, public: bool) -> None:
@@ -93,6 +94,7 @@ def call(stack: TeamStack, select: Callable[[list[Any]], list[Any]]) -> None:
         each()
 
 
+@pytest.mark.matrix
 @every_class
 def test_repeating_allow_to_and_grant_changes_nothing(cloud: str, class_name: str) -> None:
     once = synthesize(cloud, class_name, partial(call, select=list))

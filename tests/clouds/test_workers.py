@@ -59,6 +59,7 @@ def most_workers(stacks: dict[str, Any]) -> int:
     return max(sizes)
 
 
+@pytest.mark.matrix
 @every_compute_type
 @pytest.mark.parametrize(("keys", "workers"), [("", 0), ("max_nodes = 10", 7)], ids=["default", "requested"])
 def test_workers_run_only_on_request_and_with_one_warning(
@@ -78,6 +79,7 @@ def test_the_advised_edit_is_enough(name: str) -> None:
     assert (section.core_nodes, section.max_nodes) == (5, 5)
 
 
+@pytest.mark.matrix
 @every_compute_type
 def test_losing_the_workers_is_explained_and_changes_nothing_else(synthesize: Any, name: str) -> None:
     """Up to 0.8.0, the default of `max_nodes` was 10. Programs use the workers' group, and other pods the pools."""
@@ -94,6 +96,7 @@ def test_losing_the_workers_is_explained_and_changes_nothing_else(synthesize: An
         assert after[address] == before[address]
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("name", ["aws", "aws-ec2", "azure-vm", "oracle-vm"])
 def test_busy_core_nodes_add_only_workers_that_run_slices(synthesize: Any, name: str) -> None:
     """The autoscalers of the other compute types can measure only their own group."""
@@ -127,6 +130,7 @@ def test_a_node_waits_longer_than_the_load_balancer(text: str, expected: str | N
     assert tomllib.loads(cluster.settings_file)["app-http"].get("forward_timeout") == expected
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     "path",
     ["aws.FargateCluster", "azure.VmCluster", "digitalocean.DoksCluster", "digitalocean.VmCluster", "gcp.GkeCluster",

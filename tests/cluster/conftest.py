@@ -15,14 +15,14 @@ from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, render_supervisor
 from aether_infra.cluster.supervisor.minify import minify_shell
 
 FUNCTIONS = re.sub("/(tmp|data)/", "/SANDBOX/", render_supervisor(FIXED_ID_SCRIPTS[:-1]))
-SHELLS = {
-    "dash, mawk": ("dash", "mawk"),
-    "dash, gawk": ("dash", "gawk"),
-    "busybox": ("busybox sh", "busybox awk"),
-}
+SHELLS = [
+    pytest.param(("dash", "mawk"), id="dash, mawk"),  # those of Aether's image
+    pytest.param(("dash", "gawk"), id="dash, gawk", marks=pytest.mark.further),
+    pytest.param(("busybox sh", "busybox awk"), id="busybox", marks=pytest.mark.further),
+]
 
 
-@pytest.fixture(params=SHELLS.values(), ids=SHELLS, scope="module")
+@pytest.fixture(params=SHELLS, scope="module")
 def shell(request, tmp_path_factory):
     """Run commands after the supervisor's functions, as nodes get them, and return the output.
 

@@ -64,6 +64,7 @@ def test_recording_adds_keys_and_choices_but_keeps_defaults() -> None:
     assert keys["app-http.port"] == {"default": 8070, "accepts": [8070]}
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     "program", sorted(Path(__file__).parent.glob("programs-*/*.py")), ids=lambda path: path.stem
 )

@@ -30,6 +30,7 @@ def digitalocean(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         yield url
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("path", "body", "message"),
     [

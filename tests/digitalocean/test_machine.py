@@ -143,6 +143,7 @@ def test_another_process_reads_the_saved_entries_and_changes_no_file(droplets: l
         assert {path: path.read_bytes() for path in before} == before
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("content", [b"", b'{"node-1": [', bytes(64)], ids=["empty", "cut", "zeros"])
 def test_the_first_droplet_generates_no_new_keys_if_its_file_is_damaged(
     droplets: list[Droplet], content: bytes
@@ -204,6 +205,7 @@ RESPONSES = {
 }
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("tags", "nodes", "waits"),
     [

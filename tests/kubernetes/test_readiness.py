@@ -13,6 +13,7 @@ UPDATED = f"{MEMBER} {REVISION}"
 SERVING = "joined health/member health/serving"
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("unknown", [SILENT, "live"], ids=["timeout", "no member"])
 @pytest.mark.parametrize("size", SIZES)
 def test_the_shell_passes_the_table_of_cases(size: int, unknown: str) -> None:

@@ -76,6 +76,7 @@ def assert_valid(document: Document) -> None:
             kubernetes_validate.validate(manifest, version, strict=True)
 
 
+@pytest.mark.matrix
 def test_every_configuration_matches_the_schemas(document: Document) -> None:
     assert_valid(document)
 
@@ -212,6 +213,7 @@ def test_the_load_balancer_admits_only_the_allowed_cidrs() -> None:
     assert (service["type"], service["load_balancer_source_ranges"]) == ("LoadBalancer", ["10.0.0.0/8"])
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("arguments", "minimum", "maximum"),
     [

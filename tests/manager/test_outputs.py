@@ -57,6 +57,7 @@ def test_both_stacks_of_a_managed_kubernetes_cluster_name_the_namespace(synthesi
     assert [stack["output"]["runtime"]["value"]["namespace"] for stack in stacks] == ["aether", "aether"]
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("name", CONFIGS)
 def test_manager_accepts_older_and_newer_outputs(name: str) -> None:
     earlier = EARLIER[name]

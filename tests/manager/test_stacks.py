@@ -25,6 +25,7 @@ max_nodes = 5
 """
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("nodes", "manager"),
     [

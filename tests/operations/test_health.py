@@ -164,6 +164,7 @@ PENDING_MANAGER = pod("m", LABELS | {"app.kubernetes.io/name": "aether-manager"}
 WORKER_SERVICE = ("aws_ecs_service", {"name": "shop-workers", "cluster": ECS})
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("case", "settings", "answers", "problem"),
     [

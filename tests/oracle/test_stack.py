@@ -292,6 +292,7 @@ def test_chicago_has_three_availability_domains(synthesize: Synthesize) -> None:
     assert len({each["availability_domain"] for each in volumes}) == 3
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(("shape", "attachment"), [("", "paravirtualized"), (METAL, "iscsi")])
 def test_the_volume_attachment_type_matches_the_shape(
     synthesize: Synthesize, shape: str, attachment: str

@@ -43,6 +43,7 @@ def released() -> dict[str, Any]:
     return json.loads(lzma.decompress(STACKS_FILE.read_bytes()))["0.5.0"]
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("version", ["current", "0.5.0"])
 @pytest.mark.parametrize("example", RUNNING)
 def test_the_search_finds_what_the_stack_creates(example: str, version: str, deployed: Deployment) -> None:
@@ -116,6 +117,7 @@ STALE: dict[str, dict[str, Any]] = {
 """Listings that still show three resources as running."""
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("may_read", [True, False])
 @pytest.mark.parametrize("case", STALE)
 def test_a_hit_counts_unless_a_direct_read_disproves_it(

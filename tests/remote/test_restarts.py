@@ -105,6 +105,7 @@ def test_kubernetes_deletes_all_pods_in_one_call(deployed: Deployment) -> None:
     ]
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(("output", "code"), [(DONE, 0), ("it has not rejoined", 1)])
 @pytest.mark.parametrize("case", ["aws-ec2", "azure-vm", "gcp-vm", "droplets"])
 def test_a_vm_restart_fails_unless_its_script_completes(

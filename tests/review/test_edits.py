@@ -48,6 +48,7 @@ HARMLESS = (
 """Harmless changes, each with the effects that `diff` reports."""
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(("example", "key", "old", "new"), DESTRUCTIVE)
 def test_a_destructive_change_is_rejected_before_any_stack_changes(
     example: str, key: str, old: Any, new: Any
@@ -94,6 +95,7 @@ def test_diff_says_that_a_removed_key_still_encrypts_the_data() -> None:
     assert "aws_efs_file_system.data_7E2128CA keeps its kms_key_id" in f"{findings}"
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("example", "key", "old"),
     [("gcp-vm", "spot", True), ("oracle-vm", "spot", True), ("gcp", "authorized_cidrs", ["10.9.0.0/16"])],
@@ -122,6 +124,7 @@ def test_keep_autoscaler_enables_the_manager_without_downtime(example: str) -> N
         assert not cost.problems
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(("example", "protect"), [("aws-ec2", False), ("gcp", True)])
 def test_diff_explains_how_to_retire_core_nodes(example: str, *, protect: bool) -> None:
     three, five, retiring = (

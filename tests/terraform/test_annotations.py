@@ -34,6 +34,7 @@ def load_warnings(image: str = IMAGE, settings: Any = None, secrets: Any = None,
     return set(load_config_text(tomli_w.dumps({**(settings or {}), "cloud": cloud})).warnings)
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("arguments", "name"),
     [

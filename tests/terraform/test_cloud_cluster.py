@@ -47,6 +47,7 @@ def find_rejections(old: dict[str, Any], new: dict[str, Any]) -> str:
     )
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(("cloud", "class_name"), CLUSTERS)
 def test_resources_have_the_cluster_tag(cloud: str, class_name: str) -> None:
     stack = synthesize(cloud, class_name, protect=False)["shop"]
@@ -109,6 +110,7 @@ def test_an_unprotected_cluster_can_be_destroyed(cloud: str, class_name: str) ->
     )
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("cloud", ["azure", "digitalocean", "gcp", "oracle"])
 def test_an_unprotected_manager_releases_its_disk_in_a_protected_stack(cloud: str) -> None:
     app = App(outdir=mkdtemp())
@@ -174,6 +176,7 @@ def test_a_construct_id_that_is_not_a_valid_name_asks_for_one() -> None:
         stack.add_cluster("OrdersCluster")
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("cloud", "class_name", "call", "message"),
     [
@@ -212,6 +215,7 @@ def test_the_shape_and_all_java_options_can_be_variables() -> None:
     assert "var.java_options" in json.dumps(document)
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("cloud", "class_name"), [("aws", "FargateCluster"), ("oracle", "VmCluster"), ("oracle", "OkeCluster")]
 )

@@ -12,9 +12,7 @@ from vm_scripts import run_script
 from aether_infra.cluster.scripts import read_script, strip_comments
 
 
-@pytest.mark.parametrize(
-    "script", ["azure/identity.sh", "gcp/metadata.sh", "oracle/instance.sh"]
-)
+@pytest.mark.parametrize("script", ["azure/identity.sh", "gcp/metadata.sh", "oracle/instance.sh"])
 @pytest.mark.parametrize(("value", "printed"), [("p\"a's$s", "DB=p\"a's$s\n"), ("one\ntwo", ""), ("", "")])
 def test_only_single_line_secrets_become_variables(
     tmp_path: Path, script: str, value: str, printed: str
