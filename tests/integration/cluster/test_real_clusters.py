@@ -57,6 +57,8 @@ def test_status_is_healthy_soon_after_two_core_nodes_return(scenario):
     scenario(*repeat("recover", 5))
 
 
-def test_growing_to_five_core_nodes_under_load_keeps_the_quorum_and_uses_all(scenario, tmp_path):
-    five = write(tmp_path / "five.json", core_nodes=5)
-    scenario(Step.DEPLOY, Step.LOAD, Roll(to=five), Step.RESIZE, Step.EXECUTE, Step.COUNT)
+def test_growing_to_five_core_nodes_under_load_keeps_the_quorum_and_uses_all(subtests, tmp_path):
+    """It does without the probe, because a node cannot load slices of two SDK versions."""
+    three, five = (write(tmp_path / f"{size}.json", core_nodes=size) for size in (3, 5))
+    steps = [Step.START, Step.DEPLOY, Step.LOAD, Roll(to=five), Step.RESIZE, Step.EXECUTE, Step.COUNT]
+    run_steps(subtests, "real_cluster.py", three, *steps)
