@@ -24,6 +24,7 @@ from update_sequences import Config
 
 from aether_infra.kubernetes import AetherWorkload, KubernetesProvider
 from aether_infra.kubernetes.names import REVISION_ANNOTATION, SERVING_LABEL
+from aether_infra.provisioning.state_copy import keep_copy
 from kubernetes import client
 
 OPTIONS = "JAVA_TOOL_OPTIONS"
@@ -329,14 +330,20 @@ class RealKubernetes(KubernetesPlatform):
                 lambda: process.poll() is not None or self._read_generation() != generation, TIMEOUT_SECONDS
             )
             if self._read_generation() != generation and not self._roll_out():
-                # The provider ignores the first signal.
-                wait_until(lambda: process.send_signal(signal.SIGINT) or process.poll() is not None)
+                self._interrupt(process)
                 self._has_drift = True
                 return TIMED_OUT
             return " ".join(log.read_text("utf-8").split()) if process.wait(TIMEOUT_SECONDS) else ""
         finally:
             process.kill()
             process.wait()
+
+    def _interrupt(self, process: subprocess.Popen[bytes]) -> None:
+        """The provider ignores the first signal, and the second can leave the state half written."""
+        with keep_copy(self.directory / "terraform.tfstate") as copy:
+            wait_until(
+                lambda: copy.update() or process.send_signal(signal.SIGINT) or process.poll() is not None
+            )
 
     def _call(self, path: str, patch: object = None, accept: str = "application/json") -> Any:
         """Get or patch an object. Returns an empty one if it is gone."""
