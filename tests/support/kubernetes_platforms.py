@@ -29,6 +29,7 @@ from kubernetes import client
 
 OPTIONS = "JAVA_TOOL_OPTIONS"
 TIMED_OUT = "StatefulSet aether/aether-node is not finished rolling out"
+WAITING = re.compile(r"kubernetes_stateful_set_v1\.\S+: Still modifying")
 ONLY_METADATA = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 LOCAL = re.compile(r"\blocal\.([\w-]+)")
 
@@ -316,20 +317,23 @@ class RealKubernetes(KubernetesPlatform):
     def run(self, command: str, *arguments: str) -> str:
         """Run Terraform, and return its error. Where it would wait for its timeout, interrupt it."""
         generation = self._read_generation()
-        log = self.directory / "errors"
-        with log.open("w") as errors:
+        log, output = self.directory / "errors", self.directory / "output"
+
+        def waits_for_rollout() -> bool:
+            """The provider also waits after an update that leaves the generation as it is."""
+            return self._read_generation() != generation or bool(WAITING.search(output.read_text("utf-8")))
+
+        with log.open("w") as errors, output.open("w") as progress:
             process = subprocess.Popen(
                 ["terraform", command, "-input=false", "-no-color", *arguments],
                 cwd=self.directory,
                 env=terraform_environment(),
-                stdout=subprocess.DEVNULL,
+                stdout=progress,
                 stderr=errors,
             )
         try:
-            wait_until(
-                lambda: process.poll() is not None or self._read_generation() != generation, TIMEOUT_SECONDS
-            )
-            if self._read_generation() != generation and not self._roll_out():
+            wait_until(lambda: process.poll() is not None or waits_for_rollout(), TIMEOUT_SECONDS)
+            if waits_for_rollout() and not self._roll_out():
                 self._interrupt(process)
                 self._has_drift = True
                 return TIMED_OUT
