@@ -61,6 +61,7 @@ class MeasuredCluster(Cluster):
     def measure(self, vcpus: str) -> None:
         """Give every JVM the same quota, and write the samples to `capacity.json` beside the logs."""
         self.saturate(WARM_UP_SECONDS)
+        self.wait_until_healthy("warm-up")  # Without quotas, it can starve a node until that restarts.
         processes = [node.java() for node in self.nodes + self.workers]
         with ExitStack() as quotas:
             for process in processes:

@@ -343,11 +343,16 @@ class RealKubernetes(KubernetesPlatform):
             process.wait()
 
     def _interrupt(self, process: subprocess.Popen[bytes]) -> None:
-        """The provider ignores the first signal, and the second can leave the state half written."""
-        with keep_copy(self.directory / "terraform.tfstate") as copy:
+        """End a wait, and leave the state as the provider's timeout would."""
+        state = self.directory / "terraform.tfstate"
+        # The provider ignores the first signal, and the second can leave the state half written.
+        with keep_copy(state) as copy:
             wait_until(
                 lambda: copy.update() or process.send_signal(signal.SIGINT) or process.poll() is not None
             )
+        # A failed update saves its arguments, but an aborted one does not. A refresh restores all except this one.
+        text = state.read_text("utf-8")
+        state.write_text(text.replace('"wait_for_rollout": false', '"wait_for_rollout": true'), "utf-8")
 
     def _call(self, path: str, patch: object = None, accept: str = "application/json") -> Any:
         """Get or patch an object. Returns an empty one if it is gone."""
