@@ -131,7 +131,7 @@ def send_command(self: Any) -> ActionResult:
     script, command_id = read_script(ssm, document), str(uuid4())
     if script.startswith("docker exec"):  # The check of 0.8.0 prints nothing in a healthy cluster.
         COMMANDS[command_id] = lambda: {"Status": "Success", "StandardOutputContent": ""}
-    elif document.endswith("-quorum-check"):
+    elif document.endswith("-node-states"):
         result = check(script, instance_id)
         COMMANDS[command_id] = lambda: result
     else:

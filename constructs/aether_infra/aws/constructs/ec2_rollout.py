@@ -84,7 +84,9 @@ class Rollout:
         self._check = SsmDocument(
             scope,
             "quorum-check",
-            name=f"aether-{cluster.name}-quorum-check",
+            # Change the name with the format of the output. The provider can ignore a return to a document's earlier
+            # content (DuplicateDocumentContent), and the previous release's gate would then misread the output.
+            name=f"aether-{cluster.name}-node-states",
             document_type="Command",
             content=_shell_document("check", quorum_check_command()[-1], CHECK_SECONDS),
         )
