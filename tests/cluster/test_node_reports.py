@@ -21,7 +21,7 @@ BAD_OPTION = "Unrecognized VM option 'Nope'\nError: Could not create the Java Vi
 WITHOUT_PEERS = """
     prepare_node() { mkdir /tmp/health; }
     request() { false; }
-    wait_for_roster() { :; }
+    wait_for_roster() { touch /tmp/health/slot; }
 """
 
 
