@@ -30,7 +30,7 @@ synth: setup ## write Terraform JSON to cdktf.out/
 	cdktf synth
 
 .PHONY: test
-test: setup ## run the fast tests, with one shell and the first case of each matrix
+test: setup ## run the quickest tests, with one shell, the basic examples and the first case of each matrix
 	$(fast_pytest) -m "not (slow or terraform or further)" --quiet -r fE $(ARGS)
 
 .PHONY: coverage

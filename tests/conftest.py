@@ -17,6 +17,7 @@ from synthesis import CACHE_VARIABLE, synthesized_stacks  # imports aether_infra
 
 from aether_infra.compat.legacy_state import GUARD_NAME
 from aether_infra.remote import executables
+from configs import BASIC_EXAMPLES, CONFIGS
 
 # Every run uses the same examples, regardless of load. `--hypothesis-profile=search` tries new ones.
 settings.register_profile("search", deadline=None, suppress_health_check=[HealthCheck.too_slow])
@@ -50,6 +51,7 @@ LONGEST = (
 )
 CLUSTERS = ("cluster/test_running_clusters.py", "cluster/test_slots.py")
 """Tests that run a cluster in real time. Many of them at once starve each other, so two workers start with all."""
+FURTHER_CONFIGS = CONFIGS.keys() - BASIC_EXAMPLES.values()
 _started_matrices: set[str] = set()
 
 
@@ -65,11 +67,13 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Mark what `make test` leaves out: all integration tests, and the cases of a matrix after its first."""
+    """Mark what `make test` leaves out: integration tests, further configurations, and further cases of a matrix."""
     if item.path.is_relative_to(ROOT / "tests/integration"):
         item.add_marker(pytest.mark.slow)
-    if item.get_closest_marker("matrix") and not item.get_closest_marker("slow"):
-        test = item.nodeid.partition("[")[0]
+    test, _, case = item.nodeid.removesuffix("]").partition("[")
+    if case.removesuffix(".toml") in FURTHER_CONFIGS:
+        item.add_marker(pytest.mark.further)
+    if item.get_closest_marker("matrix") and not any(map(item.get_closest_marker, ("slow", "further"))):
         if test in _started_matrices:
             item.add_marker(pytest.mark.further)
         _started_matrices.add(test)
@@ -93,6 +97,11 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         items += share
         remaining -= len(share)
     items += short
+
+
+def pytest_collection_finish() -> None:
+    """Keep the modules and the collected tests out of every further garbage collection."""
+    gc.freeze()
 
 
 @pytest.fixture(scope="session")

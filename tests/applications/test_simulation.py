@@ -212,7 +212,7 @@ def simulate(tmp_path, monkeypatch):
     return simulate
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize(
     "seed",
     [
@@ -241,6 +241,7 @@ def test_an_instance_that_fails_later_is_replaced_while_the_others_serve(simulat
     simulate(1, check)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("starter", ["CLI", "supervisor"])
 def test_instances_that_run_count_although_all_are_listed_as_starting(simulate, monkeypatch, capsys, starter):
     def check(simulation: Simulation) -> None:
@@ -257,6 +258,7 @@ def test_instances_that_run_count_although_all_are_listed_as_starting(simulate, 
     simulate(1, check)
 
 
+@pytest.mark.further
 def test_an_application_restarts_only_if_every_instance_of_a_slice_is_lost(simulate):
     def check(simulation: Simulation) -> None:
         scenario, cluster, artifact = Scenario(simulation, slices=2), simulation.cluster, f"{SHOP}-0:1.1.0"
@@ -299,6 +301,7 @@ def test_command_gives_up_soon_if_it_knows_no_other_node(simulate):
     simulate(1, check)
 
 
+@pytest.mark.further
 def test_next_command_lets_the_nodes_restore_what_a_killed_one_has_stopped(simulate):
     def check(simulation: Simulation) -> None:
         scenario, third = Scenario(simulation, slices=2), "org.example:third"
@@ -322,6 +325,7 @@ def test_update_stops_nothing_while_another_migration_blocks_every_start(simulat
     simulate(1, check)
 
 
+@pytest.mark.further
 def test_suspended_command_does_not_continue_after_the_nodes_have_taken_over(simulate):
     def check(simulation: Simulation) -> None:
         scenario = Scenario(simulation, slices=1)

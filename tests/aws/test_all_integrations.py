@@ -18,6 +18,7 @@ def test_the_program_is_short_and_needs_no_escape_hatch() -> None:
     assert not re.search(r"add_override|Aspect|\._|aether_infra\.aws\.", source)
 
 
+@pytest.mark.further
 def test_every_integration_reaches_the_stack(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(cdktf, "App", partial(cdktf.App, outdir=str(tmp_path)))
     runpy.run_path(str(PROGRAM))

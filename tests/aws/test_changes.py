@@ -20,6 +20,7 @@ def protected(stack: Any) -> set[str]:
     return set(stack.document["resource"]["terraform_data"]["protected"]["for_each"])
 
 
+@pytest.mark.further
 def test_the_gate_waits_again_whenever_ecs_replaces_a_task(synthesize: Any) -> None:
     """An additional target group redeploys each service, although its task definition is unchanged."""
     old, new = (
@@ -49,6 +50,7 @@ def test_rules_and_routes_are_created_before_the_old_ones_are_deleted(
     assert all(each["lifecycle"]["create_before_destroy"] for each in found.values())
 
 
+@pytest.mark.further
 def test_fewer_nat_gateways_are_allowed_but_not_none(synthesize: Any) -> None:
     each, single, none = (
         protected(synthesize(f"[cloud.aws]{nat}")) for nat in ("", '\nnat = "single"', '\nnat = "none"')
@@ -65,6 +67,7 @@ def test_an_existing_vpc_and_its_subnets_cannot_be_swapped(synthesize: Any) -> N
     assert {"aws_security_group", "aws_efs_mount_target"} <= types
 
 
+@pytest.mark.further
 def test_new_ec2_workers_start_after_the_core_nodes_and_before_old_workers_terminate(synthesize: Any) -> None:
     stack = synthesize('[cloud.aws]\ncompute = "ec2"')
     ((name, group),) = stack.resources("autoscaling_group").items()
@@ -74,7 +77,7 @@ def test_new_ec2_workers_start_after_the_core_nodes_and_before_old_workers_termi
     assert preferences["min_healthy_percentage"] == 100 < preferences["max_healthy_percentage"]
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize(("config", "type_"), [(FARGATE, "ecs_service"), (EC2, "autoscaling_group")])
 def test_the_manager_takes_over_the_worker_group(synthesize: Any, config: str, type_: str) -> None:
     old, new = synthesize(config), synthesize(MANAGER + config)
@@ -85,7 +88,7 @@ def test_the_manager_takes_over_the_worker_group(synthesize: Any, config: str, t
     assert not new.resources("autoscaling_policy") | new.resources("appautoscaling_policy")
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize("config", [FARGATE, EC2])
 def test_retiring_nodes_are_not_protected(synthesize: Any, config: str) -> None:
     retiring = synthesize(f"cluster.nodes = 5\ncloud.retiring_nodes = 2\n{config}")

@@ -20,6 +20,7 @@ ROOT = Path(__file__).parents[2]
 IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
 
 
+@pytest.mark.further
 def test_a_teams_own_stack(tmp_path: Path) -> None:
     environment = os.environ | {"CDKTF_OUTDIR": str(tmp_path)}
     script = ROOT / "apps/team_stack.py"
@@ -115,7 +116,7 @@ def test_an_existing_network_is_checked(build: Callable[..., Any]) -> None:
     assert "enableDnsHostnames" in vpc["lifecycle"]["postcondition"][0]["error_message"]
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize("class_", [aws.FargateCluster, aws.Ec2Cluster, aws.EksCluster])
 def test_arguments_accept_values_that_are_unknown_until_apply(build: Callable[..., Any], class_: Any) -> None:
     def add(stack: Any) -> None:
@@ -149,6 +150,7 @@ def test_arguments_accept_values_that_are_unknown_until_apply(build: Callable[..
     }
 
 
+@pytest.mark.further
 def test_applications_are_open_to_an_existing_vpc_by_default(build: Callable[..., Any]) -> None:
     def add(stack: Any) -> None:
         subnets = ["subnet-0a1b2c3d4e5f60011", "subnet-0a1b2c3d4e5f60012"]

@@ -21,6 +21,8 @@ TASK = {
 }
 GROUP = {"Name": "a", "Protocol": "HTTP", "Port": 80}
 
+pytestmark = pytest.mark.further  # the emulator takes seconds to start
+
 
 @pytest.fixture(scope="module")
 def aws() -> Iterator[Any]:
@@ -59,7 +61,6 @@ def rejection(aws: Any, service: str, operation: str, **arguments: Any) -> str:
     return str(error.value)
 
 
-@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("service", "operation", "arguments", "message"),
     [

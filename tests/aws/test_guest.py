@@ -167,6 +167,7 @@ def test_inline_policies_can_have_exactly_the_size_that_iam_allows(stack: Terraf
     assert "may need more than the 10240" in list_warnings(unknown)[0]
 
 
+@pytest.mark.further
 def test_a_file_has_the_same_limit_for_policies() -> None:
     arn = "arn:aws:secretsmanager:us-west-2:123456789012:secret:tenant"
     secrets = "\n".join(f'TENANT_{number} = "{arn}{number}"' for number in range(90))

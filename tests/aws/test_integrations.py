@@ -33,6 +33,7 @@ def balancer(scope: Any, **arguments: Any) -> aws.LoadBalancer:
     return aws.LoadBalancer(scope, "lb", name="shared", network=aws.Network(scope, "vpc"), **arguments)
 
 
+@pytest.mark.further
 def test_constructs_have_the_same_defaults_as_the_configuration_file(build: Build, synthesize: Any) -> None:
     own, configured = build(fargate), synthesize("[cloud.aws]\nmax_nodes = 3")
     assert own.document["resource"].keys() == configured.document["resource"].keys()
@@ -55,6 +56,7 @@ def test_own_alarms_replace_the_default_ones(build: Build) -> None:
     assert not stack.resources("efs_file_system")
 
 
+@pytest.mark.further
 def test_database_bucket_sidecar_and_roles(build: Build) -> None:
     def add(stack: Any) -> None:
         database = DbInstance(stack, "db", instance_class="db.t4g.micro", vpc_security_group_ids=["sg-0db"])
@@ -87,6 +89,7 @@ def test_database_bucket_sidecar_and_roles(build: Build) -> None:
     assert {(each["path"], each["permissions_boundary"]) for each in roles} == {("/platform/", BOUNDARY)}
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("class_", "node_type", "identity_type"),
     [
@@ -124,6 +127,7 @@ def test_allow_to_and_grant_on_instances(
             assert f"aws_vpc_security_group_ingress_rule.{name}" in graph[address]
 
 
+@pytest.mark.further
 def test_clusters_share_a_load_balancer_by_host_name_and_by_port(build: Build) -> None:
     urls = []
 
@@ -145,6 +149,7 @@ def test_clusters_share_a_load_balancer_by_host_name_and_by_port(build: Build) -
     assert len({each["target_group_arn"] for each in actions}) == 3
 
 
+@pytest.mark.further
 def test_an_existing_listener_and_ecs_cluster_are_not_modified(build: Build) -> None:
     def add(stack: Any) -> None:
         shared = aws.ExistingLoadBalancer(
@@ -162,6 +167,7 @@ def test_an_existing_listener_and_ecs_cluster_are_not_modified(build: Build) -> 
     assert {name for name in names if f'"service":"{name}"' in events} == names - {"orders-workers"}
 
 
+@pytest.mark.further
 def test_constructs_in_another_stack_do_not_depend_on_the_cluster(tmp_path: Path) -> None:
     app = App(outdir=str(tmp_path))
     base, shop = TerraformStack(app, "base"), TerraformStack(app, "shop")
@@ -204,6 +210,7 @@ def test_contradictions_name_the_argument(build: Build, add: Callable[[Any], obj
         build(add)
 
 
+@pytest.mark.further
 def test_enabling_ecs_exec_replaces_the_tasks_and_reaches_the_manager(synthesize: Any) -> None:
     config = 'cloud.manager = { enabled = true, image = "ghcr.io/acme/aether-manager:1.0.0" }\n[cloud.aws]'
     on, off = synthesize(f"{config}\nexecute_command = true"), synthesize(config)
@@ -213,6 +220,7 @@ def test_enabling_ecs_exec_replaces_the_tasks_and_reaches_the_manager(synthesize
         assert definition != off.resources("ecs_task_definition")[name]
 
 
+@pytest.mark.further
 def test_a_corporate_account(synthesize: Any) -> None:
     stack = synthesize(f"""[cloud.aws]
         role_path = "/teams/retail/"

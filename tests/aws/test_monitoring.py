@@ -56,6 +56,7 @@ def test_missing_workers_do_not_lower_the_average(synthesize: Any, workers: int 
     assert evaluate(metrics[-1]["expression"], dict(values)) == average
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("compute", "metric"),
     [("fargate", "CPUUtilization"), ("ec2", "CPUUtilization"), ("eks", "pod_cpu_utilization_over_pod_limit")],

@@ -210,6 +210,7 @@ def test_the_load_balancer_and_registry_have_deletion_protection(config: Path, s
 # Network
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("fewer", "more"),
     [("2", "3"), ('["us-west-2c", "us-west-2a"]', '["us-west-2a", "us-west-2b", "us-west-2c"]')],

@@ -61,6 +61,7 @@ def test_arguments_can_be_unknown_until_apply(cluster: Any, tmp_path: Path) -> N
     )
 
 
+@pytest.mark.further
 def test_clusters_in_one_subnet_get_different_addresses(shop: dict[str, Any]) -> None:
     urls = [
         each["value"]["application_url"] for name, each in shop["output"].items() if "aether_cluster" in name

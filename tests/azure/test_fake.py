@@ -64,7 +64,7 @@ def api() -> AzureApi:
     return api
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize("reason", INVALID)
 def test_an_invalid_request_is_rejected(api: AzureApi, reason: str) -> None:
     id_, properties = INVALID[reason]

@@ -77,6 +77,7 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Shop:
     return Shop({path.parent.name: json.loads(path.read_bytes()) for path in paths}, manifest)
 
 
+@pytest.mark.further
 def test_the_newer_rules_of_the_cluster_give_way(shop: Shop) -> None:
     rules = shop.rules("older") | shop.rules("security")
     assert {name: each["priority"] for name, each in rules.items() if 150 < each["priority"] < 1000} == {
@@ -110,6 +111,7 @@ def test_no_rule_moves_without_a_collision(shop: Shop) -> None:
     assert "make room" not in shop.messages("newer")
 
 
+@pytest.mark.further
 def test_synthesis_reports_every_other_collision(tmp_path: Path) -> None:
     app = App(outdir=str(tmp_path))
     stack, cluster = add_cluster(app, "shop")

@@ -326,6 +326,7 @@ def test_aks_reserves_one_of_its_200_authorized_ranges_for_the_nodes() -> None:
         load_config_text(config + json.dumps(networks))
 
 
+@pytest.mark.further
 def test_the_manager_creates_workers_like_the_scale_set(synthesize: Synthesize) -> None:
     from aether_infra.azure.nodes import AzureSettings  # Azure's SDK is slow to import.
 
@@ -467,6 +468,7 @@ def test_aks_keeps_the_add_on_that_the_workload_still_uses(synthesize: Synthesiz
         ]
 
 
+@pytest.mark.further
 def test_aks_can_read_the_keys_of_the_manager(synthesize: Synthesize) -> None:
     stack = synthesize(MANAGED_AKS)["azure"]
     assert "key_vault_secrets_provider" in resources(stack, "kubernetes_cluster")[0]
@@ -500,7 +502,7 @@ def test_the_manager_can_run_on_the_system_pool(synthesize: Synthesize) -> None:
     ]
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize("value", ["web", "a,b", "a|,b|"])
 def test_aks_data_disks_get_the_tags(synthesize: Synthesize, value: str) -> None:
     workload = synthesize(f'cloud.tags.team = "{value}"\n{AKS}')["azure-workload"]
@@ -541,6 +543,7 @@ def test_the_extension_of_the_workers_contains_their_custom_data(synthesize: Syn
     assert script in extension["force_update_tag"]
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("enabled", [False, True])
 def test_the_managers_workers_name_host_encryption_only_if_they_use_it(
     synthesize: Synthesize, *, enabled: bool

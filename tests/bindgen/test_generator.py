@@ -205,6 +205,7 @@ def test_the_generator_needs_no_cdktf() -> None:
     assert done.stdout == "set()\n"
 
 
+@pytest.mark.further
 def test_modules_are_imported_lazily() -> None:
     program = (
         "import sys, aether_infra.oracle.bindings as all_of_them;"

@@ -53,6 +53,7 @@ def run_acceptance(
     return CliRunner().invoke(acceptance.main, ["--cloud", "aws", "--directory", "."], input=answer), commands
 
 
+@pytest.mark.further
 def test_the_demo_is_checked_before_and_after_a_restart(
     deployed: Deployment, monkeypatch: pytest.MonkeyPatch
 ) -> None:

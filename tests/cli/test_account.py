@@ -144,6 +144,7 @@ def describe_account(example: str, synthesize: Any) -> str:
     return "\n".join(map(str, preflight.check_account()))
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("example", "quota", "needed"),
     [
@@ -208,6 +209,7 @@ def test_node_must_be_recent_enough(version: str, monkeypatch: pytest.MonkeyPatc
     assert (not check_node().fix) == accepted
 
 
+@pytest.mark.further
 def test_the_cloud_is_queried_only_on_request(
     bin_directory: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

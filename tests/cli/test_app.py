@@ -114,6 +114,7 @@ def listed(capsys: pytest.CaptureFixture[str]) -> list[dict[str, object]]:
     return found
 
 
+@pytest.mark.further
 def test_second_version_replaces_the_first(
     nodes: Nodes, build: Callable[..., list[str]], capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -138,6 +139,7 @@ def test_changed_jar_of_the_same_version_runs(nodes: Nodes, build: Callable[...,
     assert nodes.greet() == "Howdy, you!"
 
 
+@pytest.mark.further
 def test_failed_version_is_rolled_back(
     nodes: Nodes, build: Callable[..., list[str]], capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -185,6 +187,7 @@ def test_deployment_needs_an_admin_key(build: Callable[..., list[str]], monkeypa
         assert not key or key not in output
 
 
+@pytest.mark.further
 @pytest.mark.skipif(bool(JAR), reason="real instances hang only occasionally")
 def test_version_with_a_stuck_instance_keeps_serving(nodes, build, capsys):
     nodes.fake.hang = True
@@ -256,6 +259,7 @@ def other_application(build, name="other", version="2.0.0", needs="", instances=
     return [repack(jar, {"META-INF/dependencies/demo.HelloFactory": needs}), toml]
 
 
+@pytest.mark.further
 def test_load_peak_restores_no_old_version_or_deleted_application(fake, build):
     for files in (
         build(),
@@ -272,6 +276,7 @@ def test_load_peak_restores_no_old_version_or_deleted_application(fake, build):
     assert not fake.loaded
 
 
+@pytest.mark.further
 def test_update_leaves_other_applications_reachable_on_every_node(fake, build):
     for files in (other_application(build), build(), build("1.1.0")):
         assert run(["app", "deploy", *files]) == 0
@@ -321,12 +326,14 @@ def test_blueprint_with_other_line_ends(fake, build, newline):
     assert fake.loaded
 
 
+@pytest.mark.further
 def test_broken_rebuild_of_the_same_version_is_rolled_back(nodes, build):
     assert run(["app", "deploy", *build()]) == 0
     assert run(["app", "deploy", *build(word="Howdy", Slice_Class="demo.NoFactory")]) == 1
     assert nodes.greet() == "Hello, you!"
 
 
+@pytest.mark.further
 def test_jar_that_an_earlier_run_uploaded_is_still_a_change(nodes, fake, build):
     assert run(["app", "deploy", *build()]) == 0
     files = build(word="Howdy")
@@ -335,7 +342,7 @@ def test_jar_that_an_earlier_run_uploaded_is_still_a_change(nodes, fake, build):
     assert nodes.greet() == "Howdy, you!"
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("version", "targets"), [("1.0.0", ["1.0.0 (other build)"] * 2), ("1.1.0", ["1.0.0", "1.1.0"])]
 )
@@ -355,6 +362,7 @@ def test_rollback_swaps_the_last_two_versions(nodes, build, version, targets, ca
         assert nodes.greet() == greeting
 
 
+@pytest.mark.further
 def test_failed_migration_stops_nothing(fake, build, tmp_path, capsys):
     jar, toml = build()
     first = {"META-INF/blueprint.toml": Path(toml).read_text("utf-8"), "schema/V000__first.sql": "select 1"}
@@ -384,6 +392,7 @@ def test_full_disks_stop_nothing(fake, build, capsys):
     assert "Stopping" not in output
 
 
+@pytest.mark.further
 def test_deployment_that_no_quorum_can_save_is_rolled_back(nodes, fake, build, monkeypatch, capsys):
     assert run(["app", "deploy", *build()]) == 0
     monkeypatch.setattr(
@@ -396,6 +405,7 @@ def test_deployment_that_no_quorum_can_save_is_rolled_back(nodes, fake, build, m
     assert (record.generation, record.current["com.example:demo"].id) == (3, "com.example:demo:1.0.0")
 
 
+@pytest.mark.further
 def test_overlapping_deployments_run_one_at_a_time(fake, build):
     both = [["app", "deploy", *files] for files in (build(), other_application(build))]
     with ThreadPoolExecutor() as pool:
@@ -404,6 +414,7 @@ def test_overlapping_deployments_run_one_at_a_time(fake, build):
     assert (record.generation, len(record.current)) == (2, 2)
 
 
+@pytest.mark.further
 def test_lock_blocks_until_it_expires(fake, build, capsys):
     fake.config["aether-infra.lock.other"] = "hold 1"
     assert run(["app", "deploy", *build(), "--timeout", "1"]) == 1
@@ -469,7 +480,7 @@ def test_jar_is_rejected_before_anything_changes(fake, build, manifest, files, m
     assert not fake.config
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("files", "warning"),
     [
@@ -485,7 +496,7 @@ def test_jar_is_deployed_with_a_warning(fake, build, files, warning, capsys):
     assert fake.loaded
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("repositories", "published", "arguments", "code", "message"),
     [
@@ -532,7 +543,7 @@ def test_jar_that_java_cannot_read(build, offset, value, capsys):
     assert "Java cannot read" in capsys.readouterr().err
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("damage", "message"),
     [
@@ -584,6 +595,7 @@ NAMES = st.builds(add, st.sampled_from(ascii_letters), st.text(f"{ascii_letters}
 VALUES = st.text([chr(code) for code in range(32, 127)], max_size=300)
 
 
+@pytest.mark.further
 @given(st.dictionaries(NAMES, VALUES, min_size=1), st.sampled_from(["\n", "\r\n", "\r"]))
 @settings(max_examples=100, derandomize=True)
 def test_manifest_with_long_lines(attributes: dict[str, str], newline: str) -> None:

@@ -64,6 +64,7 @@ def test_status_names_the_repair_of_a_degraded_cluster(api: Api, cli: Cli) -> No
     assert "no leader" in cli("status")[1]
 
 
+@pytest.mark.further
 def test_the_blueprint_status_gives_the_cause_when_no_event_does(cli, tmp_path, monkeypatch):
     monkeypatch.setattr(responses, "read_failures", lambda _: [])
     monkeypatch.setattr(attempt, "REPEAT_SECONDS", 0.4)
@@ -72,6 +73,7 @@ def test_the_blueprint_status_gives_the_cause_when_no_event_does(cli, tmp_path, 
     assert "org.example:app:1.0.0 was rolled back: no such database" in output
 
 
+@pytest.mark.further
 def test_an_application_is_deployed_updated_and_deleted(api: Api, cli: Cli, tmp_path: Path) -> None:
     for version in ("1.0.0", "1.0.0", "1.1.0"):
         assert cli(*application(tmp_path, version))[0] == 0
@@ -109,6 +111,7 @@ def test_only_a_changed_instance_count_overrides_the_autoscaler(api, cli, tmp_pa
     assert api.running() == {"org.example:hello:1.2.0": 4}
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("version", "instances", "entry", "code", "reason"),
     [

@@ -128,6 +128,7 @@ def project(deployed: Deployment, monkeypatch: pytest.MonkeyPatch) -> Deployment
     return deployed
 
 
+@pytest.mark.further
 def test_a_new_workload_is_planned_after_its_infrastructure_is_applied(
     project: Deployment, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -327,6 +328,7 @@ def test_a_lost_workload_state_is_blocked_if_the_nodes_exist(
     assert project.calls("terraform apply") == []
 
 
+@pytest.mark.further
 def test_destroy_removes_protection_workers_volumes_workload_and_infrastructure_in_order(
     project: Deployment, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -361,7 +363,7 @@ def test_destroy_removes_protection_workers_volumes_workload_and_infrastructure_
     ).read_text("utf-8")
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize(
     "answers",
     [{"doctl compute droplet list": [{"id": 1, "name": "shop"}]}, {"doctl compute volume list": None}],
@@ -508,6 +510,7 @@ def test_destroy_continues_once_digitalocean_has_deleted_the_autoscale_pool(
     assert bool(terraform_cli.read_state(path)) == bool(code)
 
 
+@pytest.mark.further
 def test_destroy_deletes_the_managers_workers_without_a_quorum(project: Deployment) -> None:
     seed_states()
     labels, owners = LABELS | {"aether-role": "worker"}, [{"kind": "Deployment"}]
@@ -598,6 +601,7 @@ def seed_outdated_states() -> None:
     )
 
 
+@pytest.mark.further
 def test_deploy_and_restart_exclude_each_other(
     project: Deployment, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -614,7 +618,7 @@ def test_deploy_and_restart_exclude_each_other(
     assert cli_locks.read(project.bin)[0] == ""
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize("command", ["kubectl create", "doctl kubernetes cluster kubeconfig show"])
 def test_deploy_needs_no_access_to_the_lock(
     command: str, project: Deployment, capsys: pytest.CaptureFixture[str]

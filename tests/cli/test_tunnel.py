@@ -66,6 +66,7 @@ def test_a_tunnel_reconnects_to_another_node_until_a_signal_closes_it(
 TARGETS = [f"ecs:aether-shop_t{number}_t{number}-1" for number in (1, 2, 3)]
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("patience", "code", "connections"), [(600, 0, 2), (0, 1, 1)])
 def test_a_tunnel_waits_out_an_outage_of_all_nodes(
     patience: int,

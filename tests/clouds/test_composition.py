@@ -26,7 +26,7 @@ every_class = pytest.mark.parametrize(
 )
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @every_class
 def test_two_clusters_share_a_network_and_one_depends_on_the_other(cloud: str, class_name: str) -> None:
     document = render(cloud, class_name, two_in_one_network)["shop"]
@@ -42,7 +42,7 @@ def test_two_clusters_share_a_network_and_one_depends_on_the_other(cloud: str, c
     assert len(moved) == len(set(moved))
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @every_class
 def test_parts_from_another_stack_are_deployed_first(cloud: str, class_name: str) -> None:
     rendered = render(cloud, class_name, parts_from_another_stack)
@@ -52,7 +52,7 @@ def test_parts_from_another_stack_are_deployed_first(cloud: str, class_name: str
     assert {each for block in blocks.values() for each in block.get("depends_on", ())} <= blocks.keys()
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @every_class
 def test_the_alias_reaches_every_resource_and_data_source(cloud: str, class_name: str) -> None:
     name = PROVIDERS[cloud].source.partition("/")[2]
@@ -66,7 +66,7 @@ def test_the_alias_reaches_every_resource_and_data_source(cloud: str, class_name
         assert provider.startswith("oci.home") if is_home else provider == f"{name}.other", address
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @every_class
 def test_unknown_values_reach_the_stack(cloud: str, class_name: str) -> None:
     document = render(cloud, class_name, unknown_values)["shop"]
@@ -76,6 +76,7 @@ def test_unknown_values_reach_the_stack(cloud: str, class_name: str) -> None:
     assert used >= {*document["variable"]} & ({*document["variable"]} if runs_nodes else {"authorized_cidrs"})
 
 
+@pytest.mark.further
 @every_class
 def test_unknown_maps_reach_the_stack(cloud: str, class_name: str) -> None:
     document = render(cloud, class_name, unknown_maps)["shop"]

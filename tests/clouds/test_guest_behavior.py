@@ -158,6 +158,7 @@ def test_a_team_can_enable_a_google_api_under_our_id() -> None:
     assert {"compute-api", "aether-compute-api"} <= render(stack)["resource"]["google_project_service"].keys()
 
 
+@pytest.mark.further
 def test_oke_takes_text_as_text_and_a_reference_for_its_secrets() -> None:
     stack = new_stack("oracle", "OkeCluster")
     secret_ids = stack.add_variable("secrets", "list(string)").list_value
@@ -228,6 +229,7 @@ def test_an_oracle_resource_holds_ten_tags() -> None:
         oracle.add_tags(registry, {"k": "1"})
 
 
+@pytest.mark.further
 def test_oracle_s_adjustable_limits_are_warnings() -> None:
     stack = new_stack("oracle")
     secrets = {f"SECRET_{index}": id_ for index, id_ in enumerate(list_secrets(50))}

@@ -17,28 +17,7 @@ from syrupy.assertion import SnapshotAssertion
 from syrupy.extensions.single_file import SingleFileSnapshotExtension, WriteMode
 
 from aether_infra.clouds import load_config
-from configs import ROOT
-
-CONFIGS = {
-    path.stem: path
-    for directory in ("apps/examples", "tests/configs")
-    for path in (ROOT / directory).glob("*.toml")
-}
-WHOLE = {
-    ("aws", "fargate"): "aws",
-    ("aws", "ec2"): "aws-ec2",
-    ("aws", "eks"): "aws-eks",
-    ("azure", "aks"): "azure",
-    ("azure", "vm"): "azure-vm",
-    ("digitalocean", "doks"): "digitalocean",
-    ("digitalocean", "vm"): "digitalocean-vm",
-    ("gcp", "gke"): "gcp",
-    ("gcp", "vm"): "gcp-vm",
-    ("kubernetes", "existing"): "kubernetes",
-    ("oracle", "oke"): "oracle",
-    ("oracle", "vm"): "oracle-vm",
-}
-"""The configuration that has the full snapshot, by cloud and compute type."""
+from configs import BASIC_EXAMPLES, CONFIGS
 
 
 class TextFile(SingleFileSnapshotExtension):
@@ -63,7 +42,7 @@ def test_snapshot(
 ) -> None:
     def describe(stack: str) -> Iterator[str]:
         config, cloud = load_config(CONFIGS[name]), stack.removesuffix("-workload")
-        other, other_stack = WHOLE[cloud, config.section(cloud).compute], stack
+        other, other_stack = BASIC_EXAMPLES[cloud, config.section(cloud).compute], stack
         if other == name and stack != cloud != "kubernetes":
             other, other_stack = "kubernetes", "kubernetes-workload"
         if other == name:

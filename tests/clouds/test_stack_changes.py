@@ -43,7 +43,7 @@ def add_two_clusters(stack: TeamStack, *, public: bool, protect: bool) -> None:
     stack.add_cluster("billing", **parts)
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @every_class
 @pytest.mark.parametrize("public", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_one_of_two_clusters_can_be_unprotected(cloud: str, class_name: str, *, public: bool) -> None:
@@ -94,7 +94,7 @@ def call(stack: TeamStack, select: Callable[[list[Any]], list[Any]]) -> None:
         each()
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @every_class
 def test_repeating_allow_to_and_grant_changes_nothing(cloud: str, class_name: str) -> None:
     once = synthesize(cloud, class_name, partial(call, select=list))
@@ -120,6 +120,7 @@ def test_an_id_that_two_stacks_have_is_rejected_instead_of_losing_a_rule() -> No
         nodes.allow_to(second.id, 5432)
 
 
+@pytest.mark.further
 def test_resources_at_the_same_address_in_two_stacks_each_get_their_rule_and_grant() -> None:
     def add(stack: TeamStack) -> None:
         nodes = stack.add_cluster("orders")

@@ -79,7 +79,7 @@ def test_the_advised_edit_is_enough(name: str) -> None:
     assert (section.core_nodes, section.max_nodes) == (5, 5)
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @every_compute_type
 def test_losing_the_workers_is_explained_and_changes_nothing_else(synthesize: Any, name: str) -> None:
     """Up to 0.8.0, the default of `max_nodes` was 10. Programs use the workers' group, and other pods the pools."""
@@ -96,7 +96,7 @@ def test_losing_the_workers_is_explained_and_changes_nothing_else(synthesize: An
         assert after[address] == before[address]
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize("name", ["aws", "aws-ec2", "azure-vm", "oracle-vm"])
 def test_busy_core_nodes_add_only_workers_that_run_slices(synthesize: Any, name: str) -> None:
     """The autoscalers of the other compute types can measure only their own group."""
@@ -141,6 +141,7 @@ def test_a_construct_follows_its_load_balancer(path: str, tmp_path: Path) -> Non
     assert 'forward_timeout = "305s"' in add_cluster(stack, 300).cluster.settings_file
 
 
+@pytest.mark.further
 def test_the_idle_timeout_can_be_a_reference(tmp_path: Path) -> None:
     app = App(outdir=str(tmp_path))
     stack = TeamStack(app, "shop", "aws", "FargateCluster")

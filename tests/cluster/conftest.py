@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 import shutil
 import subprocess
 
@@ -33,13 +32,13 @@ def shell(request, tmp_path_factory):
         pytest.skip(f"needs {sh} and {awk}")
 
     def run(commands, stdin="", environment=(), **variables):
-        assignments = "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in variables.items())
+        # The values are arguments, and the awk is added afterwards, so that cases and shells share the minified script.
+        assignments = "".join(f'{name}="$1"\nshift\n' for name in variables)
         directory = tmp_path_factory.mktemp("node")
-        # What differs between the shells is added afterwards, so that they share the cached result.
         script = minify_shell(f"TMP=/SANDBOX\n{FUNCTIONS}{assignments}{commands}", RESERVED_VARIABLES)
         script = f'awk() {{ {awk} "$@"; }}\n{script.replace("/SANDBOX", str(directory))}'
         result = subprocess.run(
-            [*sh.split(), "-c", script],
+            [*sh.split(), "-c", script, "sh", *map(str, variables.values())],
             input=stdin.encode(),
             env={
                 "PATH": os.environ["PATH"],

@@ -102,6 +102,7 @@ KEYS = st.text(st.characters(min_codepoint=33, max_codepoint=126, exclude_charac
 NAMES = KEYS.filter(lambda name: name.upper() not in Permission.__members__)
 
 
+@pytest.mark.further
 @settings(max_examples=100, derandomize=True, database=None)
 @given(
     st.lists(st.tuples(KEYS, NAMES, st.sampled_from(Permission)), min_size=1),

@@ -21,6 +21,7 @@ def test_the_advice_names_a_possible_edit(nodes: int, edit: str) -> None:
     assert f"81% of their CPU. To add capacity, {edit}" in describe_saturation([0.81] * nodes, nodes)
 
 
+@pytest.mark.further
 @seed(1)
 @given(other=st.text() | st.from_regex(r"\d+( -?\d+)?") | st.none(), percent=st.integers(0, 100))
 def test_no_other_report_hides_a_valid_one(other: str | None, percent: int) -> None:

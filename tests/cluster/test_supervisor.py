@@ -210,6 +210,7 @@ DECISIONS = {
 }
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(("observed", "expected"), DECISIONS.values(), ids=DECISIONS)
 def test_decision(shell, observed, expected):
     commands = """state=$(classify_node); action=$(decide | cut -d " " -f 1)
@@ -352,6 +353,7 @@ PLANS = {
 }
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(("facts", "is_applied", "plan"), PLANS.values(), ids=PLANS)
 def test_plan(shell, facts, is_applied, plan):
     assert shell(f"plan_applications {is_applied}", WANT + facts).strip() == plan

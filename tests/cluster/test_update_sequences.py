@@ -28,7 +28,7 @@ def run_sequences(class_: Any, seeds: range) -> None:
         Operator(platform).run(generate_steps(platform, seed, 10))
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @each_platform
 @pytest.mark.parametrize(
     "seeds", [range(100), pytest.param(range(100, 2000), marks=pytest.mark.slow)], ids=str

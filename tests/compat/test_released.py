@@ -32,6 +32,7 @@ def test_a_released_name_keeps_its_parameters(name: str) -> None:
         assert {each for each in now if each.isidentifier()} <= released, "a new argument needs a default"
 
 
+@pytest.mark.further
 def test_recording_adds_names_and_removes_none() -> None:
     released = {"command aether-infra diff": {"--gone"}, "python load_config": {"path="}}
     names = add_names(released)
@@ -64,7 +65,7 @@ def test_recording_adds_keys_and_choices_but_keeps_defaults() -> None:
     assert keys["app-http.port"] == {"default": 8070, "accepts": [8070]}
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize(
     "program", sorted(Path(__file__).parent.glob("programs-*/*.py")), ids=lambda path: path.stem
 )

@@ -150,6 +150,7 @@ def values(key: Key) -> st.SearchStrategy[Any]:
     return st.one_of(st.sampled_from(known), st.sampled_from(known), VALUES) if known else VALUES
 
 
+@pytest.mark.further
 @settings(max_examples=150, derandomize=True, database=None)
 @given(st.data())
 def test_any_values_load_or_report_problems(data: st.DataObject) -> None:

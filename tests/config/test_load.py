@@ -45,6 +45,7 @@ def test_a_file_with_every_cloud_loads() -> None:
     assert config.section("gcp") is config.section(GcpConfig)
 
 
+@pytest.mark.further
 def test_loading_needs_no_cdktf_and_no_cloud_sdk() -> None:
     script = "import sys; from aether_infra.clouds import load_config; load_config(sys.argv[1]); print(*sys.modules)"
     command = [sys.executable, "-c", script, str(ROOT / "tests/configs/design.toml")]

@@ -48,7 +48,7 @@ def messages(tables: Mapping[str, Any]) -> tuple[Problem, ...]:
         return error.problems
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize("name", ["invalid.txt", "valid.txt"])
 def test_every_configuration_gets_the_recorded_messages(name: str, request: pytest.FixtureRequest) -> None:
     text = (DIRECTORY / name).read_text(encoding="utf-8")

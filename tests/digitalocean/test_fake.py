@@ -64,6 +64,7 @@ def test_the_fake_rejects_what_digitalocean_rejects(
     assert message in response.json()["message"]
 
 
+@pytest.mark.further
 def test_the_fake_keeps_names_and_the_default_vpc_and_boots_slowly(digitalocean: str) -> None:
     def send(method: str, path: str, **body: Any) -> Any:
         headers = {"Authorization": "Bearer any"}

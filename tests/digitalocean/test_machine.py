@@ -109,6 +109,7 @@ def test_all_droplets_derive_the_same_missing_client_key(droplets: list[Droplet]
     assert len(key) == 64
 
 
+@pytest.mark.further
 def test_a_replaced_droplet_gets_the_old_keys_and_a_new_address(
     droplets: list[Droplet], tmp_path: Path
 ) -> None:
@@ -175,6 +176,7 @@ def run_cli_script(script: str, droplet: Droplet) -> CompletedProcess[str]:
     return run_script(script, droplet.directory)
 
 
+@pytest.mark.further
 def test_the_cli_reads_and_changes_the_keys_of_a_droplet_whose_files_were_erased(
     droplets: list[Droplet],
 ) -> None:
@@ -188,6 +190,7 @@ def test_the_cli_reads_and_changes_the_keys_of_a_droplet_whose_files_were_erased
     assert dict(line.split("=") for line in droplet.read("aether-keys").split()) == keys | changed
 
 
+@pytest.mark.further
 def test_the_cli_changes_no_key_on_a_droplet_that_has_none_yet(
     droplets: list[Droplet], tmp_path: Path
 ) -> None:

@@ -148,6 +148,7 @@ def test_warns_of_keys_without_effect(text: str, key: str) -> None:
     assert key in {each.path.rpartition(".")[2] for each in load_config_text(text).warnings}
 
 
+@pytest.mark.further
 def test_a_new_image_and_its_revert_delete_nothing(synthesize: Synthesize) -> None:
     config = with_workers(VM)
     stacks = synthesize(config), synthesize(config.replace("aether-node", "other-node"))

@@ -29,6 +29,7 @@ def test_the_file_is_the_one_that_init_writes(config: Path) -> None:
     assert tomllib.loads(shown) == tomllib.loads(config.read_text("utf-8"))
 
 
+@pytest.mark.further
 def test_the_review_is_current(config: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (change,) = re.findall(r"after adding `(.*?)`", README.read_text("utf-8"))
     Path("new.toml").write_text(f"{config.read_text('utf-8')}{change}\n", "utf-8")

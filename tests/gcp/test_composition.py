@@ -20,6 +20,7 @@ def documents() -> dict[str, Any]:
     return synthesize_stacks()
 
 
+@pytest.mark.further
 def test_shared_parts_do_not_refer_to_the_clusters(documents: dict[str, Any]) -> None:
     assert "terraform_remote_state" not in documents["platform"].get("data", {})
     assert len(documents["shop"]["resource"]["google_compute_backend_service"]) == 2

@@ -185,6 +185,7 @@ def test_the_registry_keeps_untagged_images(synthesize: Synthesize) -> None:
     assert "cleanup_policies" not in registry
 
 
+@pytest.mark.further
 def test_the_manager_gets_an_available_machine_type_in_a_region_without_e2(synthesize: Synthesize) -> None:
     text = f'{VM}region = "asia-southeast3"\n[cloud.manager]\nenabled = true\nimage = "ghcr.io/acme/manager:1.0.0"'
     templates = resources(synthesize(text)["gcp"], "google_compute_instance_template")
@@ -242,6 +243,7 @@ def test_api_keys_are_not_in_the_state_or_in_vm_metadata(synthesize: Synthesize)
     assert without_names.count("uuid()") == json.dumps([versions, stack["locals"]]).count("uuid()")
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("cidrs", "private"), [("[]", True), ('["10.0.0.0/8"]', True), ('["198.51.100.0/24"]', False)]
 )
@@ -332,6 +334,7 @@ def test_authorized_networks_reach_the_private_endpoint_from_any_region(synthesi
     assert cluster["private_cluster_config"]["master_global_access_config"] == {"enabled": True}
 
 
+@pytest.mark.further
 def test_secret_sync_is_enabled_if_the_provider_supports_it(
     synthesize: Synthesize, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -357,6 +360,7 @@ def test_warns_of_keys_without_effect(lines: str, key: str) -> None:
     assert key in {each.path for each in load_config_text(f"{VM}{lines}").warnings}
 
 
+@pytest.mark.further
 def test_a_binding_is_deleted_only_if_no_variable_reads_its_secret(synthesize: Synthesize) -> None:
     """Deleting a binding revokes the access, even if another binding has just granted it."""
     secret = '[cloud.secrets]\n{} = "projects/my-project/secrets/{}/versions/1"'.format

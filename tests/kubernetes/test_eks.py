@@ -5,9 +5,12 @@ from __future__ import annotations
 import re
 from typing import Any
 
+import pytest
+
 EKS = '[cloud.aws]\ncompute = "eks"\nmin_nodes = 4'
 
 
+@pytest.mark.further
 def test_each_zone_has_a_node_group_that_starts_empty_in_an_existing_cluster(synthesize: Any) -> None:
     groups = synthesize(EKS)["aws"]["resource"]["aws_eks_node_group"]
     first, *others = sorted(name for name in groups if groups[name]["labels"]["aether-pool"] == "jvm")

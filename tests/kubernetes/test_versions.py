@@ -9,7 +9,7 @@ from edits import Example
 from stack_json import resources
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("example", "argument", "keys"),
     [

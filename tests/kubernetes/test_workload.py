@@ -76,11 +76,12 @@ def assert_valid(document: Document) -> None:
             kubernetes_validate.validate(manifest, version, strict=True)
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 def test_every_configuration_matches_the_schemas(document: Document) -> None:
     assert_valid(document)
 
 
+@pytest.mark.further
 def test_every_argument_matches_the_schemas(everything: Document) -> None:
     assert_valid(everything)
 

@@ -73,6 +73,7 @@ def test_resumes_the_journal_of_an_earlier_version(tmp_path: Path) -> None:
     run(scenario)
 
 
+@pytest.mark.further
 def test_second_manager_cannot_open_the_journal(tmp_path: Path) -> None:
     first = Journal(tmp_path / "journal.db")
     with pytest.raises(JournalError, match="another manager is using it"):

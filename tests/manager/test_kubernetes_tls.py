@@ -43,7 +43,7 @@ def certify(name: str, key: ec.EllipticCurvePrivateKey, authority_key: ec.Ellipt
     )
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("host", "trusted"), [("localhost", True), ("localhost", False), ("other.example", True)]
 )

@@ -18,6 +18,8 @@ from fake_node_apis.server import FakeDeployment
 from aether_infra.cluster.tags import node_tags
 from aether_infra.manager.cloud import CloudError, DnsRecord, NoCapacityError, Node, NodeSpec
 
+pytestmark = pytest.mark.matrix  # each cloud's SDK takes seconds to import
+
 ROOT = Path(__file__).parents[2]
 
 
@@ -48,7 +50,6 @@ def create(fake: FakeDeployment, spec: NodeSpec) -> Node:
     return node
 
 
-@pytest.mark.matrix
 def test_lists_core_nodes_of_this_cluster_only(fake: FakeDeployment) -> None:
     nodes = sorted(fake.nodes.list_nodes(), key=lambda node: node.node_id)
     assert [node.role for node in nodes] == ["core"] * 3
@@ -225,7 +226,6 @@ def test_only_a_core_node_that_its_platform_replaces_can_be_terminated(
     assert not create(fake, NodeSpec(node_id="worker-1")).irreplaceable
 
 
-@pytest.mark.matrix
 @pytest.mark.parametrize("action", ["terminate", "delete backend", "delete record"])
 def test_a_request_that_oracle_denies_is_an_error(action: str) -> None:
     """Oracle responds with the same error as for a resource that no longer exists."""

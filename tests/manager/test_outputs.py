@@ -37,6 +37,7 @@ def start(name: str, runtime: dict[str, Any]) -> None:
     create_manager(runtime, Mock(), ":memory:").journal.close()
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("name", CONFIGS)
 def test_output_is_compatible_with_current_and_older_managers(name: str, synthesize: Any) -> None:
     stacks = synthesize(ROOT / CONFIGS[name][0]).values()

@@ -66,6 +66,7 @@ def server() -> Iterator[Server]:
         assert process.wait(TIMEOUT_SECONDS) == 0
 
 
+@pytest.mark.further
 def test_worker_is_created_and_terminated(server: Server) -> None:
     with server.client() as client:
         response = client.post("/nodes", json={"reason": "a test"}, headers={"Idempotency-Key": "k1"})
@@ -182,6 +183,7 @@ def test_requires_a_key_and_rejects_cross_origin_requests(
     assert server.get("/api/cloud/cluster", headers).status_code == status
 
 
+@pytest.mark.further
 def test_node_commands(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("aether_infra.cli.node.POLL_SECONDS", 0.1)
 
@@ -222,6 +224,7 @@ def test_public_domain_names_are_not_private() -> None:
     assert is_private("nodes.example.com", ("nodes.example.com",))
 
 
+@pytest.mark.further
 def test_incomplete_requests_do_not_block_other_clients(server: Server) -> None:
     with ExitStack() as stack:
         connections = []
@@ -259,6 +262,7 @@ def test_stalled_body_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     assert (send.call_args_list[0].args[0]["status"], app.called) == (408, False)
 
 
+@pytest.mark.further
 def test_invalid_keys_do_not_lock_out_a_valid_one(server: Server) -> None:
     with server.client("VIEWER") as client:
         for _ in range(100):

@@ -88,6 +88,7 @@ def watch_deployment() -> None:
     watch.query()
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     "case",
     [

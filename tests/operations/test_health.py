@@ -213,6 +213,7 @@ def test_workers_that_are_starting_or_were_replaced_are_no_problem(deployed: Dep
     assert run(["status"]) == 0
 
 
+@pytest.mark.further
 def test_the_deployed_configuration_decides_what_must_run(deployed: Deployment) -> None:
     deployed.create("aws", settings=f"min_nodes = 4\nmax_nodes = 6\n{MANAGER}")
     runtime = {"core_nodes": 3, "min_nodes": 3, "scaling": None}
@@ -230,6 +231,7 @@ def test_status_needs_no_permission_to_query_the_workers(
     assert "the workers was not checked" in capsys.readouterr().err
 
 
+@pytest.mark.further
 def test_the_verdict_of_deploy_waits_longer_for_the_manager_and_then_fails(
     deployed: Deployment, monkeypatch: pytest.MonkeyPatch
 ) -> None:

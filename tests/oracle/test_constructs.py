@@ -58,6 +58,7 @@ def test_the_order_of_policy_statements_does_not_depend_on_token_numbers() -> No
     assert given["SECOND"] in second
 
 
+@pytest.mark.further
 def test_clusters_in_one_subnet_get_different_addresses(shop: dict[str, Any]) -> None:
     instances = shop["resource"]["oci_core_instance"].values()
     assert len({each["create_vnic_details"]["private_ip"] for each in instances}) == 6

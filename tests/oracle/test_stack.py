@@ -277,6 +277,7 @@ def test_each_pool_is_sized_by_either_terraform_or_the_autoscaler(stacks: dict[s
         assert ("size" in str(pool.get("lifecycle"))) == (f"{name}.id" in addons), name
 
 
+@pytest.mark.further
 def test_the_autoscaler_gets_two_pools_in_one_value(synthesize: Synthesize) -> None:
     """Source: step 2 of "Working with the Cluster Autoscaler as a Cluster Add-on" in OKE's documentation."""
     addons = resources(synthesize(with_workers(OKE, spot=True))["oracle"], "containerengine_addon")

@@ -8,6 +8,8 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 import aether_infra
 from aether_infra.clouds import CLOUDS
 
@@ -28,6 +30,7 @@ def find_strings(path: Path) -> Iterator[str]:
             yield node.value
 
 
+@pytest.mark.further
 def test_only_a_clouds_directory_names_its_resource_types() -> None:
     owners = {
         type_: name

@@ -60,6 +60,7 @@ def test_options_that_change_the_scope_are_rejected(
         check(config, destroying=command == "destroy")
 
 
+@pytest.mark.further
 @given(st.lists(st.tuples(st.from_regex("[a-z][a-z-]*", fullmatch=True), st.text("a.=' \"$"), st.booleans())))
 def test_options_are_read_in_both_spellings(options: list[tuple[str, str, bool]]) -> None:
     words = [

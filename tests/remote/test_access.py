@@ -203,6 +203,7 @@ def test_a_teams_own_stack_can_keep_its_keys_in_either_secret_store(
         assert access.keys.read("AETHER_API_KEYS") == expected
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("url", "reachable"),
     [("http://shop.example.com",) * 2, ("http://aether.aether.svc:8070", "http://127.0.0.1:8070")],

@@ -57,6 +57,7 @@ KEYS = st.sampled_from(["tasks", "taskArn", "exitCode", "tags"])
 VALUES = st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=3)
 
 
+@pytest.mark.further
 @given(st.recursive(VALUES, lambda inner: st.lists(inner) | st.dictionaries(KEYS, inner), max_leaves=8))
 def test_any_document_gives_objects_or_an_access_error(document: Any) -> None:
     with suppress(AccessError):

@@ -48,7 +48,7 @@ HARMLESS = (
 """Harmless changes, each with the effects that `diff` reports."""
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize(("example", "key", "old", "new"), DESTRUCTIVE)
 def test_a_destructive_change_is_rejected_before_any_stack_changes(
     example: str, key: str, old: Any, new: Any
@@ -69,6 +69,7 @@ def test_a_harmless_change_gets_only_notes(
     assert {each.effect or each.kind for each in cost.findings} == effects
 
 
+@pytest.mark.further
 def test_a_node_pool_keeps_its_subnets_when_they_are_reordered_and_names_a_removed_one() -> None:
     subnets = [f"subnet-0123456789abcde1{end}" for end in "1234"]
     reordered, replaced = (
@@ -79,6 +80,7 @@ def test_a_node_pool_keeps_its_subnets_when_they_are_reordered_and_names_a_remov
     assert "a zone that is no longer listed" in f"{replaced.findings}"
 
 
+@pytest.mark.further
 def test_disabling_https_replaces_the_management_listener() -> None:
     context = {"management_cidrs": ["198.51.100.0/24"]}
     cost = cost_of(Example("aws").edit("cloud.domain", "shop.example.com", ABSENT, context))
@@ -89,13 +91,14 @@ def test_disabling_https_replaces_the_management_listener() -> None:
     assert not [each for each in cost.findings if each.is_destructive]
 
 
+@pytest.mark.further
 def test_diff_says_that_a_removed_key_still_encrypts_the_data() -> None:
     key = "arn:aws:kms:us-west-2:123456789012:key/1"
     findings = cost_of(Example("aws").edit("kms_key_arn", key, ABSENT)).findings
     assert "aws_efs_file_system.data_7E2128CA keeps its kms_key_id" in f"{findings}"
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("example", "key", "old"),
     [("gcp-vm", "spot", True), ("oracle-vm", "spot", True), ("gcp", "authorized_cidrs", ["10.9.0.0/16"])],
@@ -106,6 +109,7 @@ def test_removing_a_key_takes_effect(example: str, key: str, old: Any) -> None:
     assert "deferred" not in {each.effect for each in cost.findings}
 
 
+@pytest.mark.further
 def test_an_unprotected_loss_is_detected() -> None:
     cost = cost_of(Example("aws").edit("data", "efs", "ephemeral", {"cloud.protect": False}))
     assert "aws_efs_file_system.data_7E2128CA" in cost.problems["unblocked losses"]
@@ -124,7 +128,7 @@ def test_keep_autoscaler_enables_the_manager_without_downtime(example: str) -> N
         assert not cost.problems
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize(("example", "protect"), [("aws-ec2", False), ("gcp", True)])
 def test_diff_explains_how_to_retire_core_nodes(example: str, *, protect: bool) -> None:
     three, five, retiring = (

@@ -61,7 +61,7 @@ def test_common_edits(name: str, synthesize: Any, snapshot: SnapshotAssertion) -
         assert noise not in reports
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize("name", EDITS)
 def test_a_first_plan_is_a_summary(name: str, synthesize: Any) -> None:
     text = report({}, synthesize(Example(name).to_toml({"cloud.protect": True})))

@@ -61,6 +61,7 @@ def test_the_service_of_the_manager_is_not_taken_for_the_workers() -> None:
     assert review_deletion("aws_ecs_service.manager_EDEA7C3A") == []
 
 
+@pytest.mark.further
 def test_a_cluster_named_manager_records_only_its_core_nodes(tmp_path: Path) -> None:
     stack = cdktf.TerraformStack(cdktf.App(outdir=str(tmp_path)), "team")
     aws.FargateCluster(stack, "manager", image="example.com/node:1")

@@ -102,6 +102,7 @@ def build(directory: Path, add: Callable[[TeamStack], object]) -> Stacks:
     return {"team": stack.to_terraform()}
 
 
+@pytest.mark.further
 def test_each_cluster_of_a_team_has_its_own_summary(tmp_path: Path) -> None:
     def clusters(heap_mib: int, host: str) -> Stacks:
         def add(stack: TeamStack) -> None:

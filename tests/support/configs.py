@@ -13,6 +13,26 @@ import tomli_w
 from aether_infra.clouds import SECTIONS
 
 ROOT = Path(__file__).parents[2]
+CONFIGS = {
+    path.stem: path
+    for directory in ("apps/examples", "tests/configs")
+    for path in (ROOT / directory).glob("*.toml")
+}
+BASIC_EXAMPLES = {
+    ("aws", "fargate"): "aws",
+    ("aws", "ec2"): "aws-ec2",
+    ("aws", "eks"): "aws-eks",
+    ("azure", "aks"): "azure",
+    ("azure", "vm"): "azure-vm",
+    ("digitalocean", "doks"): "digitalocean",
+    ("digitalocean", "vm"): "digitalocean-vm",
+    ("gcp", "gke"): "gcp",
+    ("gcp", "vm"): "gcp-vm",
+    ("kubernetes", "existing"): "kubernetes",
+    ("oracle", "oke"): "oracle",
+    ("oracle", "vm"): "oracle-vm",
+}
+"""The name of one example for each cloud and compute type. `make test` leaves out all other configurations."""
 
 
 def weekly_except(in_ci: Collection[str], configs: Iterable[str | Path]) -> list[Any]:

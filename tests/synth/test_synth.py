@@ -39,6 +39,7 @@ def test_no_process_outlives_an_error(tmp_path: Path, monkeypatch: pytest.Monkey
     assert [process.returncode for process in processes] == [-signal.SIGTERM]
 
 
+@pytest.mark.further
 def test_a_fleet_matches_a_single_app(tmp_path: Path) -> None:
     configs = [
         load_config_text(AWS.format("orders")),
@@ -51,6 +52,7 @@ def test_a_fleet_matches_a_single_app(tmp_path: Path) -> None:
     assert one_app.items() <= fleet.items()
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("name", ["manifest.json", "stacks/kubernetes-workload/cdk.tf.json"])
 def test_corrupt_files_are_rewritten(name: str, tmp_path: Path) -> None:
     configs = [load_config_text("[cloud.kubernetes]")]

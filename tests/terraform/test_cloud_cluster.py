@@ -103,6 +103,7 @@ def test_an_unprotected_cluster_has_no_guards() -> None:
     assert not find_rejections(synthesize("gcp", "VmCluster"), new)
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(("cloud", "class_name"), CLUSTERS)
 def test_an_unprotected_cluster_can_be_destroyed(cloud: str, class_name: str) -> None:
     assert "protected" not in synthesize(cloud, class_name, protect=False)["shop"]["resource"].get(
@@ -110,7 +111,7 @@ def test_an_unprotected_cluster_can_be_destroyed(cloud: str, class_name: str) ->
     )
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize("cloud", ["azure", "digitalocean", "gcp", "oracle"])
 def test_an_unprotected_manager_releases_its_disk_in_a_protected_stack(cloud: str) -> None:
     app = App(outdir=mkdtemp())
@@ -128,6 +129,7 @@ def test_an_unprotected_manager_releases_its_disk_in_a_protected_stack(cloud: st
     assert disk["to"] == disk["from"].replace(".protected[", ".unprotected[")
 
 
+@pytest.mark.further
 def test_add_tags_keeps_the_cluster_tag_on_oke_volumes() -> None:
     app = App(outdir=mkdtemp())
     stack = TeamStack(app, "shop", "oracle", "OkeCluster")
@@ -205,6 +207,7 @@ def test_an_azure_image_must_have_four_parts() -> None:
         stack.add_cluster("orders", vm_image=stack.add_variable("image").string_value, **stack.add_parts())
 
 
+@pytest.mark.further
 def test_the_shape_and_all_java_options_can_be_variables() -> None:
     app = App(outdir=mkdtemp())
     stack = TeamStack(app, "shop", "oracle", "VmCluster")
@@ -215,7 +218,7 @@ def test_the_shape_and_all_java_options_can_be_variables() -> None:
     assert "var.java_options" in json.dumps(document)
 
 
-@pytest.mark.matrix
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("cloud", "class_name"), [("aws", "FargateCluster"), ("oracle", "VmCluster"), ("oracle", "OkeCluster")]
 )

@@ -183,6 +183,7 @@ def test_a_stack_may_have_only_aliases_if_it_uses_them(remedy: str, stack: Terra
     assert group.get("provider") == (None if remedy == "default provider" else "aws.production")
 
 
+@pytest.mark.further
 def test_depends_on_works_in_both_directions_and_across_stacks(stack: TerraformStack) -> None:
     later = TerraformStack(stack.node.root, "later")
     value = {"name": "name", "type": "String", "value": "value"}
@@ -209,6 +210,7 @@ def test_hcl_output_points_to_export(tmp_path: Path) -> None:
         FargateCluster(stack, "orders", image=IMAGE)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("has_workload", [False, True])
 def test_node_settings_of_a_kubernetes_cluster_need_a_workload(
     stack: TerraformStack, *, has_workload: bool

@@ -54,6 +54,7 @@ def test_configured_strings_are_escaped(example: str) -> None:
     assert not re.findall(ESCAPED_TWICE, stacks)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("example", ["apps/examples/azure.toml", "tests/configs/azure-vm-manager.toml"])
 def test_tags_are_escaped_once_in_the_namespace_and_the_managers_settings(example: str) -> None:
     tables: dict[str, Any] = deepcopy(dict(load_config(ROOT / example).tables))

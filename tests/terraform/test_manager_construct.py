@@ -23,6 +23,7 @@ def nodes() -> VmCluster:
     )
 
 
+@pytest.mark.further
 def test_a_manager_uses_the_provider_of_its_cluster(nodes: VmCluster) -> None:
     stack = cdktf.TerraformStack.of(nodes)
     Manager(stack, "manager", nodes=nodes, image="manager:1", runtime=nodes.manager_settings)

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
 from api_program import CLUSTER_ARGUMENTS, Program
 from cdktf import TerraformOutput
 
 from aether_infra import kubernetes
 
 
+@pytest.mark.further
 def test_kubernetes() -> None:
     program = Program("kubernetes")
     program.add(kubernetes.KubernetesProvider, alias="staging", config_context="staging-context")

@@ -18,6 +18,7 @@ from aether_infra.synth import build_app
 from configs import ROOT
 
 
+@pytest.mark.further
 def test_shared(tmp_path: Path) -> None:
     program = Program("aws")
     config = use_configuration(program)
