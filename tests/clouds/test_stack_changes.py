@@ -45,7 +45,7 @@ def add_two_clusters(stack: TeamStack, *, public: bool, protect: bool) -> None:
 
 @pytest.mark.further
 @every_class
-@pytest.mark.parametrize("public", [False, pytest.param(True, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("public", [False, pytest.param(True, marks=[pytest.mark.slow, pytest.mark.weekly])])
 def test_one_of_two_clusters_can_be_unprotected(cloud: str, class_name: str, *, public: bool) -> None:
     old, new = (
         synthesize(cloud, class_name, partial(add_two_clusters, public=public, protect=protect))

@@ -252,6 +252,7 @@ def test_ec2_changes_without_downtime(cluster: Cluster) -> None:
     assert workers["DesiredCapacity"] == 1
 
 
+@pytest.mark.weekly
 def test_eks_scales_core_nodes_and_adds_a_zone_without_replacing_node_groups(cluster: Cluster) -> None:
     def autoscale(size: int) -> None:
         """Resize the first zone's node group, as the cluster autoscaler would."""

@@ -81,6 +81,7 @@ def test_aks_deploys_on_retry_once_role_assignments_have_propagated(
     deployment.assert_unchanged()
 
 
+@pytest.mark.weekly
 def test_an_upgrade_and_configuration_changes_keep_the_core_vms(
     api: AzureApi, deployment: Deployment, synthesize: Synthesize
 ) -> None:

@@ -132,7 +132,7 @@ class Oke(Clusters, OracleApi):
         return {r"/\d+/clusters": [{"name": name, **cluster} for name in self.names]}
 
 
-@pytest.fixture(params=[Aks, Doks, Eks, Oke])
+@pytest.fixture(params=[Oke, *(pytest.param(each, marks=pytest.mark.weekly) for each in (Aks, Doks, Eks))])
 def api(request: pytest.FixtureRequest) -> Any:
     """The fake of one cloud."""
     return request.param()

@@ -39,6 +39,7 @@ def test_apply_and_destroy(
     assert set(api.resources) == existing
 
 
+@pytest.mark.weekly
 def test_configuration_changes_keep_the_running_instances(
     api: OracleApi, deployment: Deployment, synthesize: Synthesize
 ) -> None:

@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.terraform, pytest.mark.timeout(1800)]
 Steps: TypeAlias = Callable[[Operator], None]
 NEED_A_CLOUD = {"bastion_in_network", "infrastructure_state_lost", "wrong_account"}
 """No Kubernetes cluster gives these. `tests/provisioning/test_target.py` reaches them with fakes."""
-IN_CI = {"deleted_namespace_and_restored_backup", "obstacles_to_destroy"}
+IN_CI = {"obstacles_to_destroy"}
 """The other scenarios run weekly."""
 UNSCHEDULABLE = "cloud.kubernetes.node_selector.pool"
 
