@@ -248,7 +248,7 @@ class Api(BaseHTTPRequestHandler):
                 POLICIES[path] = body["policy"]
             self.respond({"bindings": [], "etag": "AAAA", **POLICIES.get(path, {})})
         elif service == "serviceusage":
-            self.serve_services(path, body)
+            self.serve_services(path, verb, body)
         elif service in {"cloudbilling", "resourcemanager"}:
             self.respond({"projectId": parts[1], "projectNumber": "123456789012", "lifecycleState": "ACTIVE"})
         elif {"rrsets", "changes"} & set(parts):
@@ -303,9 +303,9 @@ class Api(BaseHTTPRequestHandler):
         else:
             self.respond(finished(path, "", TAGS.pop(path)))
 
-    def serve_services(self, path: str, body: Document) -> None:
-        """Enable and list APIs."""
-        SERVICES.update(body.get("serviceIds", []))
+    def serve_services(self, path: str, verb: str, body: Document) -> None:
+        """Enable and list APIs. The provider enables a single one with `enable`, and several with `batchEnable`."""
+        SERVICES.update([path.rpartition("/")[2]] if verb == "enable" else body.get("serviceIds", []))
         if path.endswith("/services") and self.command == "GET":
             services = [
                 {"name": f"{path}/{name}", "config": {"name": name}, "state": "ENABLED"}

@@ -9,7 +9,6 @@ from functools import partial
 from typing import Any, Final
 
 import oci
-import requests
 from attrs import field, frozen
 
 from aether_infra.manager.cloud import DnsRecord, Node, NodeProvider, NodeSpec, NodeState, read_settings
@@ -60,7 +59,7 @@ def translate_errors(action: str) -> Iterator[None]:
         reason = f"{error.message} ({error.code})"
         temporary = error.code in TEMPORARY
         raise api_error(action, reason, error.status, temporary=temporary, no_capacity=full) from error
-    except (oci.exceptions.ClientError, oci.exceptions.RequestException, requests.RequestException) as error:
+    except (oci.exceptions.ClientError, OSError) as error:  # the SDK's own copy of requests raises OSErrors
         temporary = not isinstance(error, oci.exceptions.ClientError)
         raise api_error(action, error, temporary=temporary) from error
 

@@ -35,7 +35,7 @@ node.heap = "512m"
 [cloud]
 image = "{{image}}"
 health = {{{{ interval_seconds = 5, timeout_seconds = 4, start_seconds = 300 }}}}
-manager = {{{{ enabled = true, image = "{{registry}}/manager:{{cloud}}" }}}}
+manager = {{{{ enabled = true, image = "{{registry}}/aether/manager:{{cloud}}" }}}}
 [cloud.{{cloud}}]
 """
 
@@ -57,7 +57,7 @@ def start_clouds(guest: Guest) -> None:
 def build_manager(builder: Builder, cloud: str) -> str:
     """Build the manager's image, and add a layer that points its SDK at the fake clouds."""
     guest = builder.guest
-    image = f"{PUBLIC}/manager:{cloud}"
+    image = f"{PUBLIC}/aether/manager:{cloud}"
     builder.build_manager(f"runtime-{cloud}", "manager")
     start_clouds(guest)
     variables = empty_clouds.sdk_environment(guest.seed.address, "/certificate.pem")
@@ -120,11 +120,14 @@ def test_the_patched_image_serves_the_demo_on_fargate_also_with_new_tasks(builde
     stack = synthesize("aws", "cpu = 512\nmemory_mib = 1024", image="my-node:1.0.0-alpha")
     tasks = [Task(guest, stack, f"node-{number}") for number in (1, 2, 3)]
 
-    def start_cluster() -> None:
-        for task in tasks:  # as in a first deployment
-            task.start()
-            task.wait_until_healthy()
+    def start_cluster(*, in_order: bool) -> None:
+        """A first deployment waits for each service. ECS replaces stopped tasks without waiting for other services."""
         for task in tasks:
+            task.start()
+            if in_order:
+                task.wait_until_healthy()
+        for task in tasks:
+            task.wait_until_healthy()
             guest.wait_until(f"curl -sSf -m 60 http://{task.address}:8080/health/ready")
 
     def check_and_stop_cluster() -> None:
@@ -136,13 +139,13 @@ def test_the_patched_image_serves_the_demo_on_fargate_also_with_new_tasks(builde
         guest.run("docker stop node-1 node-2 node-3")
         assert {task.stop() for task in tasks} <= {0, 143}
 
-    start_cluster()
+    start_cluster(in_order=True)
     in_network = ["nsenter", "--net", f"--target={guest.process.pid}", "env", f"AETHER_API_KEY={ADMIN_KEY}"]
     deploy = ["app", "deploy", *DEMO_APPLICATION, "--url", f"http://{tasks[0].address}:8080"]
     command = [*in_network, sys.executable, "-m", "aether_infra.cli", *deploy]
     subprocess.run(command, cwd=DEMO, check=True, timeout=3 * TIMEOUT_SECONDS)
     check_and_stop_cluster()
-    start_cluster()
+    start_cluster(in_order=False)
     check_and_stop_cluster()
 
 
@@ -150,7 +153,8 @@ def test_the_patched_image_serves_the_demo_on_fargate_also_with_new_tasks(builde
 @pytest.mark.parametrize("cloud", ["azure", "digitalocean", "gcp", "oracle"])
 def test_the_manager_runs_on_its_vm(builder: Builder, cloud: str) -> None:
     builder.guest.run(f"docker push {build_manager(builder, cloud)}")
-    stack = synthesize(cloud, SECTIONS[cloud])
+    ssh = '\nssh_key_ids = ["512189"]\nmanagement_cidrs = ["198.51.100.0/24"]'  # to store the token
+    stack = synthesize(cloud, SECTIONS[cloud] + (ssh if cloud == "digitalocean" else ""))
     vm = builder.network.add_guest(stack.seed("manager"))
     vm.boot()
     if cloud == "digitalocean":  # the first node generates the keys, and the operator stores a token

@@ -48,7 +48,7 @@ HOSTS = {
     "digitalocean": "registry.digitalocean.com",
     "gcp": "us-central1-docker.pkg.dev",
     "oracle": "ocir.eu-frankfurt-1.oci.oraclecloud.com",
-    "azure": "aethernode87615889e9.azurecr.test",
+    "azure": "aethernodes55b781c1ef.azurecr.test",
 }
 
 
