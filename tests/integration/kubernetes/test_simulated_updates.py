@@ -81,6 +81,14 @@ def test_a_broken_update_harms_one_node_until_it_is_reverted(
 
 
 @both_controllers
+def test_a_voter_that_waits_for_two_cut_off_nodes_is_not_taken_for_down(
+    render: Render, controller: Any
+) -> None:
+    steps = ["cut-off aether-node-1", "cut-off aether-node-2", "override", "delete aether-node-4", "again"]
+    Operator(deploy(render, controller=controller, size=5)).run(steps)
+
+
+@both_controllers
 def test_a_cluster_grows(render: Render, controller: Any) -> None:
     platform = deploy(render, controller=controller)
     for version, size in enumerate((5, 7), 1):

@@ -100,7 +100,10 @@ class RolloutGate(Construct):
     def _classify(self, pods: str) -> str:
         """Return the state of each node of the running cluster, by name. A new cluster has none."""
         # An updated pod stays unready, although it votes, while it protects an outdated one. That one is then ready.
-        may_protect = f"anytrue([for each in slice({pods}, 0, index) : each.hash != pod.hash if each.exists])"
+        # It cannot read the revision of a pod that is cut off, so it also protects that one if a further pod is unready.
+        three_are_unready = f"length([for each in {pods} : each if !each.is_ready && each.exists]) > 2"
+        is_protected = f"each.hash != pod.hash || (each.is_unready && {three_are_unready})"
+        may_protect = f"anytrue([for each in slice({pods}, 0, index) : {is_protected} if each.exists])"
         none_is_ready = f"alltrue([for each in {pods} : each.is_unready || each.is_pending if each.exists])"
         is_down = f"pod.is_pending || (pod.is_unready && ({none_is_ready} || !{may_protect}))"
         state = f'pod.is_ready ? "{UP}" : {is_down} ? "{DOWN}" : "{UNKNOWN}"'
