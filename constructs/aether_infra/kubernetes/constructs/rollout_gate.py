@@ -100,7 +100,7 @@ class RolloutGate(Construct):
     def _classify(self, pods: str) -> str:
         """Return the state of each node of the running cluster, by name. A new cluster has none."""
         # An updated pod stays unready, although it votes, while it protects an outdated one. That one is then ready.
-        # It cannot read the revision of a pod that is cut off, so it also protects that one if a further pod is unready.
+        # It cannot read the revision of a cut-off pod, so it also protects that one if a further pod is unready.
         three_are_unready = f"length([for each in {pods} : each if !each.is_ready && each.exists]) > 2"
         is_protected = f"each.hash != pod.hash || (each.is_unready && {three_are_unready})"
         may_protect = f"anytrue([for each in slice({pods}, 0, index) : {is_protected} if each.exists])"
