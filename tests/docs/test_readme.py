@@ -32,9 +32,11 @@ def test_the_file_is_the_one_that_init_writes(config: Path) -> None:
 @pytest.mark.further
 def test_the_review_is_current(config: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (change,) = re.findall(r"after adding `(.*?)`", README.read_text("utf-8"))
-    Path("new.toml").write_text(f"{config.read_text('utf-8')}{change}\n", "utf-8")
+    (command,) = re.findall(r"`aether-infra (diff.*?)`", README.read_text("utf-8"))
+    assert run(["synth"]) == 0
+    config.write_text(f"{config.read_text('utf-8')}{change}\n", "utf-8")
     capsys.readouterr()
-    assert run(["diff", str(config), "new.toml"]) == 0
+    assert run(command.split()) == 0
     assert blocks(README, "text") == [capsys.readouterr().out]
 
 
