@@ -13,11 +13,14 @@ from cdktf import App, TerraformStack, Testing
 from steps import AnyStep
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.releases import DEFAULT_IMAGE, find_release
+from aether_infra.cluster.releases import DEFAULT_IMAGE, DEFAULT_RELEASE, find_release
 
 RUNNERS = Path(__file__).parents[1] / "integration/cluster"
 NODE_JAR = os.environ.get("AETHER_NODE_JAR")
-NODE_RELEASE = find_release(os.environ.get("AETHER_NODE_RELEASE", "")) if NODE_JAR else None
+NODE_RELEASE = (
+    find_release(os.environ.get("AETHER_NODE_RELEASE") or DEFAULT_RELEASE.name) if NODE_JAR else None
+)
+"""The release of the real nodes; None for fakes."""
 PRIORITIZE = '{ echo -15 >/proc/self/autogroup; } 2>/dev/null; exec nice -n -15 "$@"'
 """A node that is starved of CPU looks dead to the others. With autogroups, Linux shares the CPU equally between
 sessions, of which other tests start many, and `nice` only counts within one."""
