@@ -35,6 +35,7 @@ class Step(StrEnum):
     LOSE_QUORUM = auto()
     LEFT_ALONE = auto()
     DEPLOY_PROBE = auto()
+    MIX_SDKS = auto()
     SLOW_REQUEST = auto()
     EXECUTE = auto()
 

@@ -387,10 +387,7 @@ class Cluster:
 
     def deploy(self) -> None:
         """Deploy an application with an instance on each core node."""
-        manifest = zipfile.ZipFile(self.options.application).read("META-INF/MANIFEST.MF").decode()
-        artifact = re.search(
-            r"^Slice-Artifact: *(\S+)", manifest.replace("\r", "").replace("\n ", ""), re.MULTILINE
-        )[1]
+        artifact = read_artifact(self.options.application)
         group, name, version = artifact.split(":")
         path = f"/repository/{group.replace('.', '/')}/{name}/{version}/{name}-{version}.jar"
         self.nodes[0].get(path, change=self.options.application.read_bytes())
@@ -722,6 +719,16 @@ class Cluster:
 def read_definitions(stack: Path) -> list[stacks.NodeDefinition]:
     """Read the core nodes from a file with the Terraform JSON of a stack."""
     return stacks.read_core_nodes(json.loads(stack.read_text(encoding="utf-8")))
+
+
+def read_artifact(jar: Path) -> str:
+    """The Maven coordinates in the manifest of a slice JAR."""
+    with zipfile.ZipFile(jar) as archive:
+        manifest = archive.read("META-INF/MANIFEST.MF").decode().replace("\r", "").replace("\n ", "")
+    match = re.search(r"^Slice-Artifact: *(\S+)", manifest, re.MULTILINE)
+    if not match:
+        raise SystemExit(f"{jar} is not a slice JAR: its manifest has no Slice-Artifact")
+    return match[1]
 
 
 def fields(content: Any, path: str = "") -> list[str]:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from http import HTTPStatus
 from pathlib import Path
 
-from local_cluster import FOREVER, OPERATOR_KEY, Cluster, Node, containers, log, main
+from local_cluster import FOREVER, OPERATOR_KEY, Cluster, Node, containers, log, main, read_artifact
 from probe_slice import build_probe
 
 from aether_infra.errors import AetherInfraError
@@ -35,6 +35,16 @@ def call_probe(node: Node, seconds: int = 0) -> str | int:
     return content["message"] if status == HTTPStatus.OK else status
 
 
+def deploy_with_cli(node: Node, files: Sequence[Path]) -> None:
+    command = [Path(sys.executable).with_name("aether-infra"), "app", "deploy", *files]
+    subprocess.run(
+        [*command, "--url", url_of(node), "--timeout", "300"],
+        env=os.environ | {"AETHER_API_KEY": OPERATOR_KEY},
+        check=True,
+        timeout=700,
+    )
+
+
 class RealCluster(Cluster):
     """A cluster of real nodes. A step's `number` is the position of a core node, starting at 1."""
 
@@ -45,14 +55,21 @@ class RealCluster(Cluster):
         """Deploy a new build of the probe with `aether-infra app deploy`."""
         self.build = f"build {time.monotonic():.0f}"
         files = build_probe(self.build, self.options.logs, self.options.java, self.options.jar)
-        command = [Path(sys.executable).with_name("aether-infra"), "app", "deploy", *files]
-        subprocess.run(
-            [*command, "--url", url_of(through or self.nodes[0]), "--timeout", "300"],
-            env=os.environ | {"AETHER_API_KEY": OPERATOR_KEY},
-            check=True,
-            timeout=700,
-        )
+        deploy_with_cli(through or self.nodes[0], files)
         log(f"{self.build} deployed")
+
+    def mix_sdks(self) -> None:
+        """Deploy a slice of a later SDK than the probe's. Both must serve, also after a restart of all nodes."""
+        blueprint = self.options.logs / "blueprint.toml"
+        slices = f'[[slices]]\nartifact = "{read_artifact(self.options.application)}"\ninstances = 3\n'
+        blueprint.write_text(f'id = "org.example:app:1.0.0"\n{slices}', encoding="utf-8")
+        deploy_with_cli(self.nodes[0], [self.options.application, blueprint])
+        assert "conflicts with loaded version" in self.nodes[0].log.read_text(encoding="utf-8")
+        self.application_path = "/ping"
+        self.wait_until_healthy("a slice of another SDK deployed")
+        self.wait_for_status()
+        self.restart()
+        self.wait_for_status()
 
     def is_healthy(self) -> bool:
         """Whether every core node passes the load balancer's check, and `status` finds no problem through it."""

@@ -20,7 +20,7 @@ from pathlib import Path
 
 import local_cluster
 import stacks
-from local_cluster import OPERATOR_KEY, Node, containers, read_definitions
+from local_cluster import OPERATOR_KEY, Node, containers, read_artifact, read_definitions
 
 PATH = os.environ.get("AETHER_SLICE_PATH", "/ping")
 
@@ -90,10 +90,7 @@ class SlotCluster(local_cluster.Cluster):
             with zipfile.ZipFile(jar, "w") as archive:
                 manifest = f"Slice-Artifact: org.example:hello:1.0.{self.version}\nSlice-Class: Hello\n"
                 archive.writestr("META-INF/MANIFEST.MF", manifest)
-        manifest = (
-            zipfile.ZipFile(jar).read("META-INF/MANIFEST.MF").decode().replace("\r", "").replace("\n ", "")
-        )
-        self.artifact = manifest.partition("Slice-Artifact:")[2].split()[0]
+        self.artifact = read_artifact(jar)
         slices = f'[[slices]]\nartifact = "{self.artifact}"\ninstances = {len(self.nodes)}\n'
         blueprint.write_text(f'id = "org.example:app:1.0.{self.version}"\n{slices}', encoding="utf-8")
         result = self.cli("app", "deploy", jar, blueprint)

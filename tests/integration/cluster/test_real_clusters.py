@@ -18,7 +18,7 @@ from aether_infra.cluster.releases import DEFAULT_RELEASE
 pytestmark = [
     *MARKS,
     pytest.mark.skipif(
-        not NODE_JAR or (NODE_RELEASE or DEFAULT_RELEASE) != DEFAULT_RELEASE,
+        not NODE_JAR or NODE_RELEASE != DEFAULT_RELEASE,
         reason="needs a real 1.0.0-alpha in AETHER_NODE_JAR",
     ),
 ]
@@ -53,12 +53,16 @@ def test_a_returning_node_never_brings_back_an_older_build(scenario):
     scenario(*repeat("redeploy", 10))
 
 
+def test_slices_of_two_sdk_versions_run_side_by_side(scenario):
+    scenario(Step.MIX_SDKS)
+
+
 def test_status_is_healthy_soon_after_two_core_nodes_return(scenario):
     scenario(*repeat("recover", 5))
 
 
 def test_growing_to_five_core_nodes_under_load_keeps_the_quorum_and_uses_all(subtests, tmp_path):
-    """It does without the probe, because a node cannot load slices of two SDK versions."""
+    """It does without the probe: `Step.DEPLOY` bypasses the CLI, which makes two SDK versions work together."""
     three, five = (write(tmp_path / f"{size}.json", core_nodes=size) for size in (3, 5))
     steps = [Step.START, Step.DEPLOY, Step.LOAD, Roll(to=five), Step.RESIZE, Step.EXECUTE, Step.COUNT]
     run_steps(subtests, "real_cluster.py", three, *steps)
