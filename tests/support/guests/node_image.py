@@ -16,6 +16,8 @@ from guests.network import Network
 NODE_JAR = os.environ.get("AETHER_NODE_JAR")
 FRUGAL_JAVA = "-XX:TieredStopAtLevel=1 -XX:-UseZGC -XX:+UseSerialGC"
 """Several guests share the host's CPUs."""
+LOG_UNTIL_EXIT = "-Dlog4j2.shutdownHookEnabled=false"
+"""Log4j's shutdown hook races with Aether's, and would often drop the line that shows a graceful stop."""
 FAKE_JAVA = """\
 #!/usr/bin/python3
 import ctypes, glob, runpy, shutil, sys, tempfile
@@ -49,7 +51,7 @@ def push_node_image(network: Network, image: str = "aether/node:1") -> None:
         else:
             _add(archive, "opt/java/bin/java", FAKE_JAVA)
     settings = {
-        "Env": ["PATH=/opt/java/bin:/usr/bin", f"_JAVA_OPTIONS={FRUGAL_JAVA}"],
+        "Env": ["PATH=/opt/java/bin:/usr/bin", f"_JAVA_OPTIONS={FRUGAL_JAVA} {LOG_UNTIL_EXIT}"],
         "Labels": {"name": image},
         "User": "aether",
         "WorkingDir": "/app",
