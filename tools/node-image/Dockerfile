@@ -1,4 +1,4 @@
-# A released Aether node with a current JDK and the current Netty 4.2.
+# A released Aether node with a current JDK, the current Netty 4.2 and PostgreSQL's JDBC driver.
 #
 #   docker build --pull --no-cache --tag my-node:1.0.0 "$(aether-infra docs --path node-image)"
 #
@@ -9,10 +9,12 @@ FROM ${AETHER_IMAGE} AS release
 
 FROM maven:3-eclipse-temurin-25 AS patch
 RUN apt-get update && apt-get install --yes --no-install-recommends unzip zip
-COPY pom.xml patch-netty.sh /patch/
+COPY pom.xml patch-netty.sh add-jdbc-driver.sh /patch/
 COPY --from=release /app/aether-node.jar /patch/released.jar
 ARG NETTY_VERSION
 RUN sh /patch/patch-netty.sh /patch/released.jar /patch/aether-node.jar
+ARG JDBC_VERSION
+RUN sh /patch/add-jdbc-driver.sh /patch/aether-node.jar
 
 FROM eclipse-temurin:25-noble
 RUN apt-get update && apt-get install --yes --no-install-recommends wget && rm -rf /var/lib/apt/lists/* \

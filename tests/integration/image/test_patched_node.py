@@ -1,6 +1,6 @@
-"""The step of the image recipe that replaces Netty, on the real node JAR in `AETHER_NODE_JAR`.
+"""The steps of the image recipe that change the JAR, on the real node JAR in `AETHER_NODE_JAR`.
 
-It needs Maven, unzip and zip, and downloads Netty from Maven Central.
+They need Maven, unzip and zip, and download from Maven Central.
 """
 
 from __future__ import annotations
@@ -25,15 +25,17 @@ pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(not JAR, reason="AETHER_NODE_JAR is not set: no real nodes"),
 ]
-SCRIPT = ROOT / "tools/node-image/patch-netty.sh"
+RECIPE = ROOT / "tools/node-image"
 NETTY = re.compile(r"io/netty/|META-INF/(native/.*netty|maven/io\.netty/|io\.netty\.versions)")
+DRIVER = re.compile(r"org/postgresql/|META-INF/(maven|services)/(org\.postgresql|java\.sql\.Driver)")
 KEY = "admin-0123456789"
 
 
 @pytest.fixture(scope="module")
 def patched(tmp_path_factory: pytest.TempPathFactory) -> Path:
     path = tmp_path_factory.mktemp("image") / "aether-node.jar"
-    subprocess.run(["sh", SCRIPT, JAR, path], check=True, timeout=500)
+    subprocess.run(["sh", RECIPE / "patch-netty.sh", JAR, path], check=True, timeout=500)
+    subprocess.run(["sh", RECIPE / "add-jdbc-driver.sh", path], check=True, timeout=500)
     return path
 
 
@@ -55,13 +57,22 @@ def test_all_of_netty_is_replaced_and_nothing_else(patched: Path) -> None:
     assert new_version > old_version
     old, new = read_checksums(JAR), read_checksums(patched)
     changed = {name for name in old.keys() | new.keys() if old.get(name) != new.get(name)}
-    assert not [name for name in changed if not NETTY.match(name)]
+    driver = set(filter(DRIVER.match, new.keys() - old.keys()))
+    assert not [name for name in changed - driver if not NETTY.match(name)]
     for name in (
         "io/netty/handler/codec/http/HttpObjectDecoder.class",
         "META-INF/native/libnetty_quiche42_linux_x86_64.so",
         "META-INF/native/libnetty_quiche42_linux_aarch_64.so",
     ):
         assert new[name] != old[name]
+
+
+def test_java_finds_the_jdbc_driver(patched: Path, tmp_path: Path) -> None:
+    program = tmp_path / "Find.java"
+    find = 'java.sql.DriverManager.getDriver("jdbc:postgresql:shop")'
+    program.write_text(f"void main() throws Exception {{ IO.println({find}); }}", "utf-8")
+    output = subprocess.check_output(["java", "-cp", patched, program], text=True, timeout=300)
+    assert output.startswith("org.postgresql.Driver@")
 
 
 def test_patched_nodes_form_a_cluster_and_serve_the_demo(patched, tmp_path, monkeypatch):

@@ -15,7 +15,7 @@ from servers import TIMEOUT_SECONDS
 
 from aether_infra.cluster.releases import DEFAULT_IMAGE
 from configs import ROOT
-from guests.downloads import download_netty, download_wheels
+from guests.downloads import download_libraries, download_wheels
 from guests.guest import IMAGES
 from guests.network import Network
 from guests.seeds import Seed
@@ -82,7 +82,7 @@ class Builder:
 
     def build_node(self, node_jar: str, image: str) -> None:
         """Build the patched image of a node, with the host's JDK and Maven in the base images."""
-        shutil.copytree(download_netty(node_jar), self.guest.share / "maven")
+        shutil.copytree(download_libraries(node_jar), self.guest.share / "maven")
         shutil.copy(node_jar, self._bases / "aether-node.jar")
         for name, executable in {"java": "java", "maven": "mvn"}.items():
             home = Path(shutil.which(executable)).resolve().parents[1]

@@ -51,7 +51,7 @@ def download_wheels(extra: str, python_version: str) -> Path:
     return _cache(f"{python_version} {requirements} {constraints.read_text()}", download)
 
 
-def download_netty(node_jar: str) -> Path:
+def download_libraries(node_jar: str) -> Path:
     """Return a Maven repository with what the node's recipe needs."""
     recipe = ROOT / "tools/node-image"
 
@@ -59,11 +59,12 @@ def download_netty(node_jar: str) -> Path:
         options = f"MAVEN_OPTS={os.environ.get('MAVEN_OPTS', '')} -Dmaven.repo.local={directory}"
         with TemporaryDirectory() as output:
             _run("env", options, "sh", recipe / "patch-netty.sh", node_jar, f"{output}/node.jar")
+            _run("env", options, "sh", recipe / "add-jdbc-driver.sh", f"{output}/node.jar")
         # A local repository adds the name of the remote one to these files.
         for path in list(directory.rglob("maven-metadata-*.xml*")):
             path.rename(path.with_name(re.sub(r"metadata-.*\.xml", "metadata.xml", path.name)))
 
-    return _cache((recipe / "pom.xml").read_text() + (recipe / "patch-netty.sh").read_text(), download)
+    return _cache("".join(path.read_text() for path in sorted(recipe.iterdir())), download)
 
 
 def _expand(extra: str) -> Iterator[str]:
