@@ -35,6 +35,7 @@ def parse_options() -> argparse.Namespace:
     add("--runs", type=int, default=1, help="rows for each fault and cluster (default: %(default)s)")
     add("--overload", type=float, default=2, help="in multiples of the capacity (default: %(default)s)")
     add("--capacity", type=float, help="in requests/s (default: measured once for each kind of overload)")
+    add("--limit", type=int, help="max_concurrent_requests of our nodes (default: none)")
     add("--java-options", default="", help="additional options of our nodes, as in --java-options=-Xmx1g")
     add("--control-java-options", default="", help="the same for the control")
     return parser.parse_intermixed_args()
@@ -47,6 +48,7 @@ class Benchmark:
         self.options = options
         self.capacities = dict.fromkeys(OVERLOADS, options.capacity)
         self.is_complete = True
+        self.proxy_rows: list[list[str]] = []
 
     def run(self, setup: Setup, faults: list[str]) -> None:
         """Measure the faults, and replace the cluster whenever it has not recovered."""
@@ -56,6 +58,8 @@ class Benchmark:
                 is_reusable = True
                 while remaining and is_reusable:
                     is_reusable = self.measure(call, setup, remaining.pop(0))
+                if setup.limit and is_reusable:
+                    self.proxy_rows = call("measure_proxy")
 
     def measure(self, call: Call, setup: Setup, fault: str) -> bool:
         """Print one row, and return whether the cluster can take the next fault."""
@@ -69,10 +73,10 @@ class Benchmark:
                 flood_rate=rate,
             )
         except ClusterError as error:
-            print_row(fault, setup.kind, error)
+            print_row(fault, setup.title, error)
             self.is_complete = False
             return False
-        print_row(f"{fault}, {rate:.0f}/s" if rate else fault, setup.kind, *result["cells"])
+        print_row(f"{fault}, {rate:.0f}/s" if rate else fault, setup.title, *result["cells"])
         return result["is_reusable"]
 
     def find_flood_rate(self, call: Call, fault: str) -> float:
@@ -91,10 +95,15 @@ def main() -> None:
     benchmark = Benchmark(options)
     print_header("fault", "cluster", *COLUMNS)
     if options.cluster != "control":
-        benchmark.run(Setup("ours", options.vcpus, options.java_options), faults)
+        benchmark.run(Setup("ours", options.vcpus, options.java_options, options.limit), faults)
     if options.cluster != "ours":
         comparable = dict.fromkeys(NO_FAULT if name in PART_FAULTS else name for name in faults)
         benchmark.run(Setup("control", options.vcpus, options.control_java_options), list(comparable))
+    if benchmark.proxy_rows:
+        print()
+        print_header("one node", "without the proxy", "with it")
+        for row in benchmark.proxy_rows:
+            print_row(*row)
     sys.exit(0 if benchmark.is_complete else 1)
 
 

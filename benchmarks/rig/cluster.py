@@ -44,6 +44,13 @@ class Setup:
     kind: Literal["ours", "control"]
     vcpus: float
     java_options: str = ""
+    limit: int | None = None
+    """`max_concurrent_requests`."""
+
+    @property
+    def title(self) -> str:
+        """The name of the cluster in a table."""
+        return f"{self.kind}, limit {self.limit}" if self.limit else self.kind
 
     def apply(self, node: NodeDefinition) -> NodeDefinition:
         """Adapt a node of a Fargate stack. It gets back its full heap."""
@@ -82,7 +89,7 @@ class BenchmarkCluster(Cluster):
             group.limit(math.ceil(self.setup.vcpus))
             node.wrapper = group.wrapper
             node.volumes += group.volumes
-            node.image_environment = {"PATH": f"{self.options.java.parent}:/usr/sbin:/usr/bin:/sbin:/bin"}
+            node.image_environment = {"PATH": f"{node.java_directory}:/usr/sbin:/usr/bin:/sbin:/bin"}
             node.may_restart = True
         self.start()
         self.deploy()

@@ -64,7 +64,9 @@ def launch(module: str, options: argparse.Namespace, setup: Setup) -> Iterator[C
     print(f"Starting a cluster: see {timeline}", file=sys.stderr)
     timeout_seconds = min(HealthCheck().timeout_seconds, options.check_seconds - 1)
     health = HealthCheck(interval_seconds=options.check_seconds, timeout_seconds=timeout_seconds)
-    stack = write_stack(FargateCluster, logs / "stack.json", health=health)
+    stack = write_stack(
+        FargateCluster, logs / "stack.json", health=health, max_concurrent_requests=setup.limit
+    )
     (logs / "setup.json").write_text(json.dumps(asdict(setup)), "utf-8")
 
     def call(method: str, **arguments: Any) -> Any:

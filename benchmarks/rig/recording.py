@@ -79,7 +79,8 @@ class Recording:
         """A cell for each of `COLUMNS`."""
         during = _describe_failures([each for each in self.requests if each.sent_at <= self.ended_at])
         if self.flood:
-            during += f"; flood: {_describe_failures(self.flood)}"
+            served = sum(not each.has_failed for each in self.flood) / (self.ended_at - self.started_at)
+            during += f"; flood: {_describe_failures(self.flood)}, {served:.1f}/s served"
         processes = [{node.java for node in each.nodes.values()} - {None} for each in self.samples]
         cells = [
             f"{self.ended_at - self.started_at:.0f} s",

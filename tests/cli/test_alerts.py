@@ -25,6 +25,7 @@ NO_WRITES = "AetherWritesFailing"
 SUPERVISOR = "AetherSupervisorFailing"
 ALERT_OF_CAUSE = {
     "overloaded": "AetherOverloaded",
+    "shedding": "AetherSheddingLoad",
     "application-port": "AetherApplicationPortBlocked",
     "management-port": "AetherManagementPortBlocked",
     "dns": "AetherDnsFailing",

@@ -8,10 +8,12 @@ from collections import Counter
 import pytest
 
 from aether_infra.cluster.scripts import read_script, strip_comments
-from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, SLOT_SCRIPTS
+from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, PROXY_SCRIPT, SLOT_SCRIPTS, add_proxy_script
 
+SUPERVISORS = [add_proxy_script(each) for each in (FIXED_ID_SCRIPTS, SLOT_SCRIPTS)]
 SOURCES = {
-    name: read_script(f"supervisor/{name}") for name in ("environment.sh", *FIXED_ID_SCRIPTS, *SLOT_SCRIPTS)
+    name: read_script(f"supervisor/{name}")
+    for name in ("environment.sh", PROXY_SCRIPT, *FIXED_ID_SCRIPTS, *SLOT_SCRIPTS)
 }
 TEMPORARY = {
     "_",
@@ -62,7 +64,7 @@ VARIABLES = {name: variables(source) for name, source in SOURCES.items()}
 
 def shared_variables(name: str) -> dict[str, list[str]]:
     """The variables that a file has from the environment, or in common with another file of its supervisor."""
-    others = {file for each in (FIXED_ID_SCRIPTS, SLOT_SCRIPTS) if name in each for file in each} - {name}
+    others = {file for each in SUPERVISORS if name in each for file in each} - {name}
     shared = set().union(*(each for file in others for each in VARIABLES[file])) - TEMPORARY
     shared |= VARIABLES[name][0] - VARIABLES[name][1]
     reads, sets = VARIABLES[name]

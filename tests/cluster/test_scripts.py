@@ -9,11 +9,17 @@ from importlib.resources import files
 
 import pytest
 
-from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, compress_supervisor, join_scripts
+from aether_infra.cluster.supervisor import (
+    FIXED_ID_SCRIPTS,
+    add_proxy_script,
+    compress_supervisor,
+    join_scripts,
+)
 
 SCRIPTS = {
     "machine": files("aether_infra.cluster").joinpath("machine.sh").read_text(encoding="utf-8"),
     "start": join_scripts(FIXED_ID_SCRIPTS),
+    "start with the proxy": join_scripts(add_proxy_script(FIXED_ID_SCRIPTS)),
 }
 
 

@@ -111,7 +111,7 @@ class Delete:
 
 @frozen
 class Stress:
-    """A step of `stressed_cluster.py`."""
+    """A step of `stressed_cluster.py` or `limited_cluster.py`."""
 
     name: str
     argument: str = ""

@@ -129,7 +129,7 @@ groups:
           summary: "{{ $labels.instance }} of {{ $labels.aether_cluster }} cannot write to /data"
           description: The node cannot save applications for the next restart. Free or enlarge its volume.
 
-      # Load moves between the nodes, and they share a name server, so the next three alerts are about the whole cluster.
+      # Load moves between the nodes, and they share a name server, so the next four alerts are about the whole cluster.
       - alert: AetherOverloaded
         expr: |
           group by (aether_cluster, namespace, cluster, environment, region, project_id, cause) (
@@ -141,6 +141,17 @@ groups:
         annotations:
           summary: "{{ $labels.aether_cluster }} is overloaded, so requests queue for CPU"
           description: Reduce the load, or add capacity. See aether-infra docs scale.
+      - alert: AetherSheddingLoad
+        expr: |
+          group by (aether_cluster, namespace, cluster, environment, region, project_id, cause) (
+            aether_infra:problem{cause="shedding"}
+          )
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.aether_cluster }} rejects requests beyond max_concurrent_requests"
+          description: Add capacity, or find out what the requests wait for. See aether-infra docs scale.
       - alert: AetherApplicationPortBlocked
         expr: |
           group by (aether_cluster, namespace, cluster, environment, region, project_id, cause) (

@@ -8,15 +8,18 @@ from __future__ import annotations
 import re
 import warnings
 from collections.abc import Mapping, Sequence
+from itertools import chain
 from typing import Any, Final, Literal, Self, TypeAlias
 
 import tomli_w
 from attrs import evolve, field, frozen
 
 from aether_infra.cluster.api_keys import KEY_VARIABLES
+from aether_infra.cluster.proxy import MAX_LIMIT, Proxy
 from aether_infra.cluster.releases import DEFAULT_RELEASE, Release, release_of_image
 from aether_infra.cluster.supervisor import (
     POD_SCRIPT,
+    add_proxy_script,
     compress_supervisor,
     render_supervisor,
 )
@@ -121,7 +124,7 @@ class AetherCluster(AetherClusterShims):
     """The cloud-independent settings of one cluster.
 
     Raises:
-        ValueError: the name or a node count is invalid.
+        ValueError: the name, a node count or the request limit is invalid.
     """
 
     name: str = field()
@@ -160,6 +163,9 @@ class AetherCluster(AetherClusterShims):
     """Additional environment variables of the nodes. Names that Aether Infra sets are rejected."""
     command: Sequence[str] = ()
     """Command that starts the node, for an image that differs from Aether's; default: `start_command`."""
+    max_concurrent_requests: int | None = field(default=None)
+    """Number of application requests that a node executes at once; it rejects further ones with status 503. The image
+    needs HAProxy. Default: no limit."""
 
     @name.validator
     def _check_name(self, _: object, name: str) -> None:
@@ -183,6 +189,13 @@ class AetherCluster(AetherClusterShims):
     def _check_variables(self, _: object, variables: Mapping[str, str]) -> None:
         if reserved := sorted(RESERVED_VARIABLES.intersection(variables)):
             raise ValueError(f"environment must not set {', '.join(reserved)}: these names are reserved")
+
+    @max_concurrent_requests.validator
+    def _check_request_limit(self, _: object, limit: int | None) -> None:
+        if limit is not None and (type(limit) is not int or not 1 <= limit <= MAX_LIMIT):
+            raise ValueError(
+                f"max_concurrent_requests must be an integer from 1 to {MAX_LIMIT}; got {limit!r}"
+            )
 
     @min_nodes.default
     def _default_min_nodes(self) -> int:
@@ -341,9 +354,27 @@ class AetherCluster(AetherClusterShims):
         }
         if self.release.api_keys:  # 1.0.0-rc1 requires it, and an image may be newer than its tag suggests
             variables["AETHER_CLUSTER_NAME"] = self.name
+        if proxy := self._proxy:
+            variables |= proxy.environment
         variables |= self.release.restart_policy.environment([*variables, *self.variables])
         own = {name: value for name, value in variables.items() if value}
         return dict(sorted({**own, **self.variables}.items()))
+
+    @property
+    def _proxy(self) -> Proxy | None:
+        if self.max_concurrent_requests is None:
+            return None
+        ports = self.ports
+        taken = {ports.management, ports.cluster, ports.failure_detection, ports.health}
+        nearby = chain(range(ports.application + 1, MAX_PORT + 1), range(ports.application - 1, 0, -1))
+        free = (port for port in nearby if port not in taken)
+        return Proxy(
+            limit=self.max_concurrent_requests,
+            port=ports.application,
+            node_port=next(free),
+            control_port=next(free),
+            timeout_seconds=self.idle_timeout_seconds + FORWARD_MARGIN_SECONDS,
+        )
 
     @property
     def settings_file(self) -> str:
@@ -362,7 +393,10 @@ class AetherCluster(AetherClusterShims):
             defaults["app-http"] = {"forward_timeout": f"{seconds}s"}
         fixed: dict[str, Mapping[str, Any]] = {
             "cluster": {"nodes": self.staying_nodes, **self.release.restart_policy.cluster_settings},
-            "app-http": {"enabled": True, "port": self.ports.application},
+            "app-http": {
+                "enabled": True,
+                "port": self._proxy.node_port if self._proxy else self.ports.application,
+            },
         }
         names = sorted({*self.settings, *defaults, *fixed})  # so that reordering a file restarts no node
         tables = {
@@ -420,6 +454,8 @@ def vm_start_command(cluster: AetherCluster) -> list[str]:
 
 
 def _supervisor_command(cluster: AetherCluster, scripts: tuple[str, ...]) -> list[str]:
+    if cluster.max_concurrent_requests:
+        scripts = add_proxy_script(scripts)
     script = minify_shell(render_supervisor(scripts, cluster.release.dialect), RESERVED_VARIABLES)
     return ["sh", "-c", script, "start-node", *cluster.command]
 

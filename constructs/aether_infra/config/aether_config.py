@@ -99,4 +99,5 @@ class AetherConfig(SharedTables):
             settings=self.settings,
             variables=self.cloud.environment,
             command=self.cloud.command,
+            max_concurrent_requests=self.cloud.max_concurrent_requests,
         )

@@ -14,6 +14,7 @@ from aether_infra.cluster.cluster import (
     STOP_TIMEOUT_SECONDS,
     HealthCheck,
 )
+from aether_infra.cluster.proxy import MAX_LIMIT
 from aether_infra.cluster.releases import DEFAULT_IMAGE
 from aether_infra.config.checks import Check, choice, list_of, network, number, string, table_of
 from aether_infra.config.java_options import check_java_options
@@ -40,6 +41,7 @@ VARIABLE_VALUE: Final = Check(
     accepts=lambda value: isinstance(value, str) and "\0" not in value,
     json_schema={"type": "string"},
 )
+REQUEST_LIMIT: Final = number(1, MAX_LIMIT)
 HEALTH: Final = HealthCheck()
 """The default health check settings."""
 MEASURED_START_SECONDS: Final = 48
@@ -218,6 +220,9 @@ class CloudConfig(Table):
     command: tuple[str, ...] = key((), list_of(string(), unique=False))
     """Command to run instead of `java`, for custom images. The node supervisor still writes the settings and waits
     until it is safe to join before it runs the command. Default: Aether's Java command."""
+    max_concurrent_requests: int | None = key(None, REQUEST_LIMIT)
+    """Number of application requests that each node executes at once. It rejects further ones with status 503, so that
+    an overloaded cluster keeps serving. Needs the patched image, which has HAProxy. Default: no limit."""
     workers_run_slices: bool | None = key(None)
     """Whether workers run application code in your own build of Aether. If so, the cluster has workers, and busy core
     nodes add more. Default: `false`, because workers only forward requests in every supported release."""

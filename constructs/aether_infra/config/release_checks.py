@@ -10,7 +10,8 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from aether_infra.cluster.releases import DEFAULT_IMAGE, find_release, release_of_image
+from aether_infra.cluster.proxy import BUILD_IMAGE, NEEDS_PROXY
+from aether_infra.cluster.releases import DEFAULT_IMAGE, find_release, is_upstream_image, release_of_image
 from aether_infra.cluster.saturation import advise_scaling
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.cluster_facts import APPLICATION_MODE, MANAGEMENT_MODE, read_mode
@@ -40,6 +41,15 @@ def _check_release(config: AetherConfig) -> Iterator[Problem]:
     if config.release.strict_settings and config.has_key("dht.replication.target_rf"):
         message = f"was removed in Aether {config.release.name}, and the nodes would not start"
         yield Problem("dht.replication.target_rf", message, "remove it")
+
+
+@rule
+def _check_proxy(config: AetherConfig) -> Iterator[Problem]:
+    if not config.cloud.max_concurrent_requests:
+        return
+    has_registry = all(section.has_infrastructure for section in config.sections.values())
+    if is_upstream_image(config.cloud.image or ("" if has_registry else DEFAULT_IMAGE)):
+        yield Problem("cloud.max_concurrent_requests", NEEDS_PROXY, BUILD_IMAGE)
 
 
 @rule

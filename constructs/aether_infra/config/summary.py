@@ -15,6 +15,7 @@ from typing import Any, Final, TypeAlias
 
 from attrs import frozen
 
+from aether_infra.cluster import proxy
 from aether_infra.cluster.cluster import HEAP_PLACEHOLDER, RESERVED_VARIABLES, AetherCluster
 from aether_infra.cluster.names import contains_token
 from aether_infra.config.aether_config import AetherConfig
@@ -103,9 +104,11 @@ def summarize_nodes(
 
 
 def summarize_variables(variables: Mapping[str, str]) -> Facts:
-    """The environment variables that a user can set. They can hold anything."""
+    """The environment variables that a user can set. Except for those of the proxy, they can hold anything."""
     names = variables.keys() - RESERVED_VARIABLES
-    return {VARIABLE + name: Fact(variables[name], is_shown=False) for name in sorted(names)}
+    return {
+        VARIABLE + name: Fact(variables[name], is_shown=name in proxy.VARIABLES) for name in sorted(names)
+    }
 
 
 def summarize_settings(text: str) -> Facts:

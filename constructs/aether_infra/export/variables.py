@@ -160,11 +160,32 @@ class Variables:
 
     def _merge_value(self, configured: Any, other: Any) -> Any:
         text = str(other)
-        if self._pattern.sub(lambda match: self.replacements[match[1]][0], text) != str(configured):
+        starts = self._find_probes(str(configured), text)
+        if not starts:
             return configured
         if isinstance(other, str):
-            return self._pattern.sub(self._use_in_text, text)
+            return self._pattern.sub(
+                lambda match: self._use_in_text(match) if match.start() in starts else match[0], text
+            )
         return Expression(self.replacements[text][1]) if text in self.replacements else configured
+
+    def _find_probes(self, configured: str, other: str) -> set[int]:
+        """Where the probe values start in a string; empty if it also differs from the configured one in another way.
+
+        A setting can equal a probe value by chance, and is then the same in both strings.
+        """
+        starts = set()
+        restored = ""
+        end = 0
+        for match in self._pattern.finditer(other):
+            restored += other[end : match.start()]
+            end = match.end()
+            if configured.startswith(match[0], len(restored)):
+                restored += match[0]
+            else:
+                restored += self.replacements[match[0]][0]
+                starts.add(match.start())
+        return starts if restored + other[end:] == configured else set()
 
     @cached_property
     def _pattern(self) -> re.Pattern[str]:

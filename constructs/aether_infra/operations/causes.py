@@ -45,6 +45,12 @@ CAUSES: Final = {
         Severity.LOAD,
         RestartEffect.WORSENS,
     ),
+    "shedding": Cause(
+        "requests beyond max_concurrent_requests are rejected with status 503",
+        "Add capacity, or find out what the requests wait for: see `aether-infra docs scale`",
+        Severity.LOAD,
+        RestartEffect.WORSENS,
+    ),
     "application-port": Cause(
         "the application port does not respond, because slices block its event loops",
         "Reduce the load, or roll back the application that blocks: see `aether-infra docs troubleshooting`",

@@ -21,10 +21,12 @@ from aether_infra.cluster.cluster import CORE_NODES, RESERVED_VARIABLES, AetherC
 from aether_infra.cluster.markers import SLOTS
 from aether_infra.cluster.names import contains_token
 from aether_infra.cluster.networks import ANYWHERE
-from aether_infra.cluster.releases import release_of_image
+from aether_infra.cluster.proxy import BUILD_IMAGE, NEEDS_PROXY
+from aether_infra.cluster.releases import is_upstream_image, release_of_image
 from aether_infra.cluster.sizes import MIN_HEAP_MIB, heap_for_memory
 from aether_infra.compat.deprecated import ClusterConstructShims
 from aether_infra.config.checks import ENV_REFERENCE, VARIABLE_NAME
+from aether_infra.config.cloud import REQUEST_LIMIT
 from aether_infra.config.cluster_facts import ClusterFacts, Exposure
 from aether_infra.config.java_options import check_java_options
 from aether_infra.config.node import PORT
@@ -79,6 +81,7 @@ class ClusterArguments(MetaArguments, total=False):
     environment: Mapping[str, str] | None
     settings: Mapping[str, Mapping[str, Any]] | None
     java_options: str
+    max_concurrent_requests: int | None
 
 
 class ClusterConstruct(Component, ClusterConstructShims):
@@ -103,6 +106,8 @@ class ClusterConstruct(Component, ClusterConstructShims):
         settings: tables of the node's own `aether.toml`, such as `{"database": {"host": db.address}}`. In a string,
             `${env:NAME}` refers to a variable in `environment` or `secrets`.
         java_options: additional JVM options, such as `-Duser.timezone=UTC`.
+        max_concurrent_requests: number of application requests that each node executes at once; it rejects further
+            ones with status 503. Needs the patched image, which has HAProxy. Default: no limit.
         provider: provider configuration of all resources and data sources, such as one with an alias.
         depends_on: resources, modules or constructs of this package to create first.
 
@@ -151,6 +156,7 @@ class ClusterConstruct(Component, ClusterConstructShims):
         environment: Mapping[str, str] | None = None,
         settings: Mapping[str, Mapping[str, Any]] | None = None,
         java_options: str = "",
+        max_concurrent_requests: int | None = None,
         **meta: Unpack[MetaArguments],
     ) -> None:
         numbers = {
@@ -163,7 +169,7 @@ class ClusterConstruct(Component, ClusterConstructShims):
         }
         reject(
             [
-                *_find_invalid_values(image, numbers),
+                *_find_invalid_values(image, {**numbers, "max_concurrent_requests": max_concurrent_requests}),
                 *find_references(name=name),
                 *find_unknown_keys("settings", settings, *(settings or {}).values()),
                 *(_find_conflicts(cluster, {"name": name, **numbers}) if cluster else ()),
@@ -173,7 +179,7 @@ class ClusterConstruct(Component, ClusterConstructShims):
         self.image = image
         self._given_cluster = cluster
         self._has_heap_argument = heap_mib is not None
-        self._has_node_arguments = bool(environment or settings or java_options)
+        self._has_node_arguments = bool(environment or settings or java_options or max_concurrent_requests)
         self._secret_references = secrets or {}
         self.cluster = cluster or AetherCluster.for_image(
             image,
@@ -186,6 +192,8 @@ class ClusterConstruct(Component, ClusterConstructShims):
         self.cluster = self.cluster.behind_load_balancer(self._idle_timeout_seconds)
         if self._has_node_arguments:
             self.cluster = _add_node_arguments(self.cluster, environment or {}, settings or {}, java_options)
+        if max_concurrent_requests:
+            self.cluster = evolve(self.cluster, max_concurrent_requests=int(max_concurrent_requests))
         reject(self._check_node_arguments(settings or {}, java_options))
         super().__init__(scope, id_, **meta)
         record_summary(
@@ -200,7 +208,9 @@ class ClusterConstruct(Component, ClusterConstructShims):
     def _check_node_arguments(
         self, settings: Mapping[str, Mapping[str, Any]], java_options: str
     ) -> Iterator[str]:
-        """Apply the rules of `aether.toml` to `environment`, `settings` and `java_options`."""
+        """Apply the rules of `aether.toml` to the arguments that configure the nodes."""
+        if self.cluster.max_concurrent_requests and is_upstream_image(self.image):
+            yield f"max_concurrent_requests {NEEDS_PROXY}; {BUILD_IMAGE}"
         variables, unknown_variables = split_map(self.cluster.variables)
         secrets, unknown_secrets = split_map(self._secret_references)
         for name in variables:
@@ -407,6 +417,8 @@ def _find_invalid_values(image: str, numbers: Mapping[str, float | None]) -> Ite
             yield f"{name} must be known at synthesis: pass a number, not a reference"
         elif name == "application_port":
             yield from find_value_problems(name, int(value), PORT)
+        elif name == "max_concurrent_requests":
+            yield from find_value_problems(name, int(value), REQUEST_LIMIT)
         elif name == "heap_mib" and value < MIN_HEAP_MIB:
             yield f"heap_mib must be at least {MIN_HEAP_MIB}; got {value}"
 

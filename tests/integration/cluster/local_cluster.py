@@ -42,6 +42,9 @@ import stacks
 from clients import Clients
 
 WORK = Path("/run/cluster")
+PROXY_FILE = Path(__file__).resolve().parents[3] / "tools/node-image/haproxy.cfg"
+IMAGE_FILES = os.environ.get("AETHER_IMAGE_FILES")
+"""A directory with the files of a node's image, which real nodes then use instead of the host's."""
 GATEWAY = "10.77.255.254"
 OPERATOR_KEY = "operator-key"
 API = "/api"
@@ -141,7 +144,8 @@ class Node(threading.Thread):
         super().__init__(daemon=True)
         self.number, self.definition, self.options = number, definition, options
         self.id, self.settings = definition.id, definition.environment
-        self.application_port = tomllib.loads(self.settings["NODE_SETTINGS"])["app-http"]["port"]
+        self.aether_port = tomllib.loads(self.settings["NODE_SETTINGS"])["app-http"]["port"]
+        self.application_port = int(self.settings.get("AETHER_INFRA_PROXY_PORT", self.aether_port))
         self.log = options.logs / f"{self.id}.log"
         self.log.touch()
         dns = WORK / f"resolv.conf-{number}"
@@ -149,8 +153,13 @@ class Node(threading.Thread):
         self.volumes = [f"{dns}:/etc/resolv.conf"]
         self.volumes += [f"{path}:{path}" for path in options.directories if not path.is_relative_to("/usr")]
         self.volumes += [f"{options.jar}:/app/aether-node.jar"] if options.jar else []
+        self.volumes += [f"{PROXY_FILE}:/app/haproxy.cfg"]
+        self.java_directory = options.java.parent
+        if options.jar and IMAGE_FILES:
+            self.volumes += [f"{IMAGE_FILES}/{name}:/{name}" for name in ("app", "opt", "usr")]
+            self.java_directory = Path("/opt/java/openjdk/bin")
         self.image_environment = {
-            "PATH": f"{options.java.parent}:{containers.FAKES}/container_bin:/usr/sbin:/usr/bin:/sbin:/bin",
+            "PATH": f"{self.java_directory}:{containers.FAKES}/container_bin:/usr/sbin:/usr/bin:/sbin:/bin",
             "TIME_FACTOR": str(options.time_factor),
         }
         self.containers: list[Container] = []

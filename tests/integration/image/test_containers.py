@@ -40,9 +40,13 @@ manager = {{{{ enabled = true, image = "{{registry}}/aether/manager:{{cloud}}" }
 """
 
 
-def synthesize(cloud: str, section: str = "", image: str = f"{PUBLIC}/aether/node:1") -> VmStack:
+def synthesize(
+    cloud: str, section: str = "", image: str = f"{PUBLIC}/aether/node:1", limit: int = 0
+) -> VmStack:
     registry = PUBLIC if cloud == "aws" else REGISTRIES[cloud]  # Fargate logs in by itself
     config = CONFIG.format(cloud=cloud, image=image, registry=registry) + section
+    if limit:
+        config = config.replace("[cloud]\n", f"[cloud]\nmax_concurrent_requests = {limit}\n")
     return VmStack(cloud, synthesized_stacks(config)[cloud])
 
 
@@ -117,7 +121,7 @@ def test_fargate_runs_a_node_and_the_manager(builder: Builder) -> None:
 def test_the_patched_image_serves_the_demo_on_fargate_also_with_new_tasks(builder: Builder) -> None:
     guest = builder.guest
     builder.build_node(NODE_JAR, "my-node:1.0.0-alpha")
-    stack = synthesize("aws", "cpu = 512\nmemory_mib = 1024", image="my-node:1.0.0-alpha")
+    stack = synthesize("aws", "cpu = 512\nmemory_mib = 1024", image="my-node:1.0.0-alpha", limit=32)
     tasks = [Task(guest, stack, f"node-{number}") for number in (1, 2, 3)]
 
     def start_cluster(*, in_order: bool) -> None:
@@ -135,6 +139,8 @@ def test_the_patched_image_serves_the_demo_on_fargate_also_with_new_tasks(builde
             header = f"X-API-Key: {KEYS['AETHER_CLIENT_KEY']}"
             response = guest.wait_until(f"curl -sSf -m 60 -H '{header}' http://{task.address}:8070/hello/you")
             assert json.loads(response) == {"message": "Hello, you!"}
+            metrics = f"curl -sSf -m 60 http://{task.address}:8071/metrics.txt"
+            guest.wait_until(f"{metrics} | grep '^aether_infra_requests_total [1-9]'")
             assert 512 + task.read_anonymous_mib() < int(task.definition["memory"]), "a full heap must fit"
         guest.run("docker stop node-1 node-2 node-3")
         assert {task.stop() for task in tasks} <= {0, 143}

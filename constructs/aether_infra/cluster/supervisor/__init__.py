@@ -75,13 +75,25 @@ SLOT_SCRIPTS: Final = (
     "start-slot.sh",
 )
 """The supervisor for releases in which every process needs a new id."""
+PROXY_SCRIPT: Final = "run-proxy.sh"
+"""The script that only a cluster with `max_concurrent_requests` needs."""
+PROXY_LINE: Final = re.compile(r"^.* # with the proxy\n", re.MULTILINE)
+"""A line of another script that needs `PROXY_SCRIPT`. On Droplets, even an unused line takes room from the settings."""
 AWK_COMMAND: Final = re.compile(r"\bawk(?P<variables>(?: -v .*?)?)(?P<files>(?: -f [\w-]+\.awk)+)")
 """How a script runs files of the directory `awk` as one program."""
+
+
+def add_proxy_script(names: tuple[str, ...]) -> tuple[str, ...]:
+    """The scripts of a supervisor that also runs the proxy."""
+    *functions, main = names
+    return (*functions, PROXY_SCRIPT, main)
 
 
 def join_scripts(names: tuple[str, ...], dialect: Dialect = ALPHA) -> str:
     """Concatenate scripts into one program, keeping the comments of the shell code."""
     source = "\n".join(read_script(name, __name__) for name in names)
+    if PROXY_SCRIPT not in names:
+        source = PROXY_LINE.sub("", source)
     environment = read_script("environment.sh", __name__)  # before any other variable is assigned
     program = "\n".join([JOIN_SCRIPT, environment, render_shell(source, dialect), source])
     return AWK_COMMAND.sub(_inline_awk_files, program)

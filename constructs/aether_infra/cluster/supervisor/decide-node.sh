@@ -32,6 +32,7 @@ add_process_facts() {
     fact ready "$is_ready"                               # Aether's own opinion
     fact_if unmanaged [ -e /tmp/unmanaged ]
     fact_if overloaded [ -e /tmp/health/overloaded ]
+    fact_if overloaded [ -e /tmp/health/shedding ] # with the proxy
     fact_if no-dns [ -e /tmp/health/dns ]
     fact_if serving [ -e /tmp/health/serving ]
     fact idle "$idle_seconds"                            # since it last served

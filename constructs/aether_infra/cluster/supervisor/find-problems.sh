@@ -82,6 +82,7 @@ find_problems() {
     set_flag /tmp/health/dns is_dns_failing
     set_flag /tmp/health/overloaded [ "$(count_runnable_threads)" -ge "$OVERLOAD_THREADS" ]
     set_flag /tmp/health/application-port is_application_port_blocked
+    observe_proxy # with the proxy
     set_flag /tmp/health/tmp-full is_tmp_full
     set_flag /tmp/health/not-serving has_stopped_serving
 }

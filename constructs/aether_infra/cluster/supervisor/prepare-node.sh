@@ -63,6 +63,7 @@ prepare_node() { # additional tools that this supervisor needs
     leave_load_balancer
     write_key_files
     write_maven_settings
+    start_proxy # with the proxy
     start_part health-server exec_health_server
     load_notes
     announce_restart 'the container ended without notice'

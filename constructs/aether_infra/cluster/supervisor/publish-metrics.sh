@@ -43,6 +43,7 @@ print_metrics() {
         flag_gauge writes_failing [ -e /tmp/writes-failing ]
         echo "$application_gauges"
     fi
+    print_proxy_metrics # with the proxy
     gauge last_update_timestamp_seconds "$(now)"
 }
 read_node_metrics() { # sets `node_metrics`

@@ -6,6 +6,7 @@
 launch_node() { # the command that starts the node; default: Java
     rm -f /tmp/failure /tmp/stderr /tmp/kept /tmp/aether-*.jar /tmp/health/heap /tmp/health/management-port
     mkfifo /tmp/stderr
+    accept_requests_if false # with the proxy
     report_unready 'Aether is starting'
     record_start
     exec_node "$@" 2>/tmp/stderr &

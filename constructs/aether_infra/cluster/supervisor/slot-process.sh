@@ -67,6 +67,7 @@ watch_process() {
             return
         fi
         advance_join
+        accept_requests_if should_slot_serve # with the proxy
         set_flag /tmp/health/serving should_slot_serve
         set_flag /tmp/health/ready should_slot_serve
         set_flag /tmp/connected [ "$health" = healthy ]

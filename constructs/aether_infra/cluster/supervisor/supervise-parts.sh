@@ -35,10 +35,11 @@ stop_parts() { # names
         kill_tree "$part_pid"
     done
 }
-# Two parts are not shell, and cannot feed their watchdogs.
+# Some parts are not shell, and cannot feed their watchdogs.
 responds_itself() { # name
     case $1 in
     health-server) has_supervisor 127.0.0.1 && has_health_port=yes ;;
+    proxy) query_proxy / >/dev/null ;; # with the proxy
     relay) kill -CONT "$part_pid" ;; # it only waits for its pipes, as its successor would
     *) return 1 ;;
     esac
@@ -66,6 +67,7 @@ check_parts() {
     for checked_part in health-server reporter relay watcher keeper; do
         check_part "$checked_part" || failed_part=$checked_part
     done
+    check_part proxy || failed_part=proxy # with the proxy
     set_flag /tmp/health/supervisor [ -n "$failed_part" ]
     if [ -n "$failed_part" ]; then failed_checks=$((failed_checks + 1)); else failed_checks=0; fi
     # A new container would not help an image that lacks the JDK's web server.

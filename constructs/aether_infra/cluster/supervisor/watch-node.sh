@@ -90,6 +90,7 @@ is_connected_to_all() {
 }
 publish_state() {
     # There is no decision if awk could not run.
+    if [ -n "$should_serve" ]; then accept_requests_if can_respond; fi # with the proxy
     if [ -n "$should_serve" ]; then set_flag /tmp/health/serving [ "$should_serve" = yes ]; fi
     set_flag /tmp/health/member is_voting_member
     set_flag /tmp/health/ready should_be_ready

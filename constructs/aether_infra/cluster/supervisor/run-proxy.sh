@@ -1,0 +1,82 @@
+# Run HAProxy on the application port, to limit the concurrent requests. Its configuration is in the image.
+#
+# Only a cluster that has a limit gets this file, and the lines of other files that end in `# with the proxy`.
+#
+# /tmp/parts/accepting  exists while the proxy passes requests to the node
+#
+# Reads: AETHER_INFRA_PROXY_CONTROL_PORT AETHER_INFRA_PROXY_TIMEOUT_SECONDS INTERVAL_SECONDS KNOWN_PROBLEMS
+#   PART_START_TIMEOUT REQUEST_TIMEOUT has_joined idle_seconds is_suspended should_serve state
+# Sets: KNOWN_PROBLEMS
+
+PROXY_FILE=/app/haproxy.cfg
+# A load balancer must be the one that closes an idle connection. That of Google Cloud keeps it for ten minutes.
+KEEP_ALIVE_MARGIN=600
+KNOWN_PROBLEMS="$KNOWN_PROBLEMS shedding"
+
+read_accepting() { # sets `is_accepting`
+    if [ -e /tmp/parts/accepting ]; then is_accepting=1; else is_accepting=0; fi
+}
+exec_proxy() {
+    read_accepting
+    export AETHER_INFRA_PROXY_ACCEPTING="$is_accepting"
+    export AETHER_INFRA_PROXY_IDLE_SECONDS=$((AETHER_INFRA_PROXY_TIMEOUT_SECONDS + KEEP_ALIVE_MARGIN))
+    exec haproxy -db -f "$PROXY_FILE"
+}
+query_proxy() { # path, options of wget; prints the numbers of requests, errors and shed requests
+    proxy_path=$1
+    shift
+    request "$REQUEST_TIMEOUT" "$@" "http://127.0.0.1:$AETHER_INFRA_PROXY_CONTROL_PORT$proxy_path" 2>/dev/null
+}
+exit_without_proxy() { # cause
+    rm -f /tmp/failure
+    report_failure "$1"
+    exit 1
+}
+# A node that joined without its proxy would let a rolling update continue.
+start_proxy() {
+    if ! command -v haproxy >/dev/null || [ ! -r "$PROXY_FILE" ]; then
+        exit_without_proxy "max_concurrent_requests needs an image with HAProxy and /app/haproxy.cfg: see aether-infra docs image"
+    fi
+    start_part proxy exec_proxy
+    proxy_pid=$! proxy_started_at=$(now)
+    until query_proxy / >/dev/null; do
+        if ! kill -0 "$proxy_pid" 2>/dev/null || [ "$(seconds_since "$proxy_started_at")" -ge "$PART_START_TIMEOUT" ]; then
+            exit_without_proxy 'HAProxy does not start: see the lines above'
+        fi
+        pause 1
+    done
+}
+
+# The proxy keeps its state until it is told otherwise, so it also serves while the container drains, without a watcher.
+accept_requests_if() { # command
+    set_flag /tmp/parts/accepting "$@"
+    read_accepting
+    query_proxy "/accepting/$is_accepting" --post-data '' >/dev/null
+}
+# A node that has left the load balancer gets requests until that notices. A voter may get them for longer, if it only
+# lacks one application: see `must_stay_ready`.
+can_respond() {
+    if [ "$should_serve" = yes ]; then return; fi
+    [ "$has_joined" = yes ] && [ "$state" != dead ] && [ "$is_suspended" != yes ] || return
+    is_voting_member || { [ -e /tmp/parts/accepting ] && [ "$idle_seconds" -lt $((4 * INTERVAL_SECONDS)) ]; }
+}
+
+is_shedding() { # requests, and how many of them were shed
+    [ "$2" -gt 0 ] && [ $((100 * $2)) -ge "$1" ]
+}
+# A proxy that does not respond keeps its last numbers, until its watchdog replaces it.
+observe_proxy() {
+    response=$(query_proxy /) || return
+    last_requests=$proxy_requests last_shed=$proxy_shed
+    read -r proxy_requests proxy_errors proxy_shed _ <<END
+$response
+END
+    [ -n "$last_requests" ] || return
+    set_flag /tmp/health/shedding is_shedding $((proxy_requests - last_requests)) $((proxy_shed - last_shed))
+}
+print_proxy_metrics() {
+    [ -n "$proxy_requests" ] || return
+    gauge requests_total "$proxy_requests"
+    gauge request_errors_total "$proxy_errors"
+    gauge requests_shed_total "$proxy_shed"
+}
