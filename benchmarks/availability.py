@@ -72,11 +72,16 @@ class Benchmark:
                 recovery_seconds=self.options.recovery_seconds,
                 flood_rate=rate,
             )
+            title = f"{fault}, {rate:.0f}/s" if rate else fault
+            if rate and setup.limit and result["is_reusable"]:
+                # Java keeps compiling, so the earlier capacity alone would flatter the result.
+                capacity = max(self.capacities[fault], call("measure_capacity", fault=fault))
+                title += f", capacity {capacity:.1f}/s"
         except ClusterError as error:
             print_row(fault, setup.title, error)
             self.is_complete = False
             return False
-        print_row(f"{fault}, {rate:.0f}/s" if rate else fault, setup.title, *result["cells"])
+        print_row(title, setup.title, *result["cells"])
         return result["is_reusable"]
 
     def find_flood_rate(self, call: Call, fault: str) -> float:

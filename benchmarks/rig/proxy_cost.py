@@ -16,7 +16,7 @@ from local_cluster import OPERATOR_KEY, Node
 from rig.application import LIGHT_PATH
 from rig.load import TIMEOUT_SECONDS, closed_loop
 
-ROUNDS = 3
+ROUNDS = 7
 PACED_REQUESTS = 100
 PAUSE_SECONDS = 0.02
 CONNECTIONS = 8

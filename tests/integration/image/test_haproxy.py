@@ -166,7 +166,7 @@ def test_a_request_is_not_repeated_if_a_reused_connection_breaks(proxy):
     other = proxy.send()
     assert connection.recv(2**16)
     connection.close()
-    assert read_response(other).status == 502
+    assert other.recv(12) in {b"HTTP/1.1 502", b""}  # HAProxy 3.0 closes the connection, as the node did
     assert not proxy.has_new_connection()
 
 
