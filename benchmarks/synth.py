@@ -149,9 +149,13 @@ def main() -> None:
     )
     parser.add_argument("examples", nargs="*", help="names of other examples, such as gcp-vm")
     options = parser.parse_args()
+    if options.runs < 1:
+        parser.error("--runs must be at least 1")
     programs = list_stacks(options.runs, options.examples)
     if options.compare:
         python = str(options.compare.resolve() / ".venv/bin/python")
+        if not Path(python).exists():
+            parser.error(f"{python} does not exist: run `make setup` in that checkout")
         programs[OTHER_CHECKOUT] = Program(SYNTH, options.runs, programs["aws, cdktf"].variables, python)
     if options.quick:
         programs = {name: each for name, each in programs.items() if not name.endswith("imported first")}

@@ -2,7 +2,7 @@
 
 cdktf's Python classes are generated proxies for JavaScript that runs in a Node.js process, the jsii kernel. Most of the
 time goes into loading unused code: the AWS provider has 2,200 modules in each language. `bindings.py` and `patches.cjs`
-load that code on demand. An optimization belongs here only if it saves 5 % (see `benchmarks/README.md`).
+load that code on demand. An optimization belongs here only if its gain is measurable (see `benchmarks/README.md`).
 
 Set `AETHER_STOCK_BINDINGS=1` to disable all of them.
 """

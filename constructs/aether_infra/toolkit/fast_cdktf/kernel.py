@@ -25,10 +25,6 @@ from aether_infra.toolkit.fast_cdktf.node import find_node
 
 NODE_OPTIONS: Final = (
     "--max-old-space-size=4096",  # in MB, like jsii
-    "--initial-old-space-size=256",  # there is little garbage to collect below this size
-    "--no-opt",  # V8's optimizing compiler costs more time than it saves
-    "--invocation-count-for-maglev=2000",  # its mid-tier compiler only pays off for a fleet
-    "--single-threaded-gc",
     "--no-deprecation",
     "--preserve-symlinks",
 )
