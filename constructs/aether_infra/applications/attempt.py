@@ -21,6 +21,8 @@ REPEAT_SECONDS: Final = 3
 """The time after which a request without a response or an effect is repeated."""
 RETRY_SECONDS: Final = 5
 """How long Aether may retry an instance that has failed with a possibly transient error."""
+PENDING_SECONDS: Final = 30
+"""How long the leader may take to begin a migration."""
 MAX_REJECTIONS: Final = 3
 
 
@@ -96,7 +98,16 @@ class Attempt:
 
     def _is_due(self, now: float) -> bool:
         is_answered = (self._is_acknowledged and self._has_effect) or self._failed_at is not None
-        return not is_answered and self._was_sent_before(now - REPEAT_SECONDS)
+        return not is_answered and self._was_sent_before(now - REPEAT_SECONDS) and not self._is_migrating(now)
+
+    def _is_migrating(self, now: float) -> bool:
+        """A repeated request releases a migration's lock, so it can run twice (`SchemaOrchestratorService`)."""
+        if self._sent_at is None or not self._step.datasources:
+            return False
+        migrations = responses.read_migrations(self._api)
+        statuses = {each.status for name, each in migrations.items() if name in self._step.datasources}
+        is_about_to_begin = "PENDING" in statuses and not self._was_sent_before(now - PENDING_SECONDS)
+        return is_about_to_begin or "MIGRATING" in statuses
 
     def _was_sent_before(self, moment: float) -> bool:
         return self._sent_at is None or self._sent_at < moment
