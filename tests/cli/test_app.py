@@ -5,6 +5,7 @@ AETHER_NODE_JAR=aether-node.jar AETHER_NODE_JAVA=/usr/lib/jvm/…/bin/java pytes
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import random
@@ -24,7 +25,7 @@ from real_nodes import RealNodes
 
 from aether_infra.applications import responses, rollout, session
 from aether_infra.applications.desired import Entry, Record, Version
-from aether_infra.applications.jars import parse_manifest
+from aether_infra.applications.jars import Resource, parse_manifest, read_slice
 from aether_infra.cli.main import run
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.remote.management_api import ApiError, ManagementApi
@@ -478,6 +479,75 @@ def test_jar_is_rejected_before_anything_changes(fake, build, manifest, files, m
     assert "\x1b" not in output
     assert not fake.jars
     assert not fake.config
+
+
+def needing(type_: str, table: str) -> dict[str, str]:
+    return {"META-INF/slice/A.manifest": f"resource.0.type={type_}\nresource.0.config={table}"}
+
+
+def test_a_slice_that_cannot_load_is_rejected_while_the_old_version_serves(fake, nodes, build, capsys):
+    fake.settings["database.jdbc_url"] = "jdbc:postgresql://db/shop"
+    assert run(["app", "deploy", *build()]) == 0
+    stored = dict(fake.jars)
+    for files, message in (
+        (needing("HttpClient", "http"), "has no HttpClient"),
+        ({"META-INF/slice/A.manifest": "stream.publisher.0.config=streams.a"}, "has no StreamPublisher"),
+        ({"a/Factory.class": "org/pragmatica/aether/slice/MethodInterceptor"}, "has no MethodInterceptor"),
+        ({"META-INF/slice/A.manifest": "publish.topic.0.config=messaging.a"}, 'no table "messaging.a"'),
+        ({"a/Factory.class": "\1\0\x0ea:b:UNRESOLVED"}, "has not resolved the slice a:b"),
+        (needing("SqlConnector", "data"), 'no table "data"'),
+        (needing("PgSqlConnector", "database"), "@PgSql needs async_url"),
+    ):
+        jar, toml = build("1.1.0", "Howdy", Slice_Class="a.Factory")
+        assert run(["app", "deploy", repack(jar, files), toml]) == 2
+        assert message in capsys.readouterr().err
+        assert fake.jars == stored
+        assert nodes.greet() == "Hello, you!"
+
+
+def test_a_call_that_packaging_has_resolved_is_accepted(build):
+    jar, _ = build(Slice_Class="a.Factory")
+    repack(jar, {"a/Factory.class": "\1\0\x0ea:b:UNRESOLVED\1\0\x09a:b:1.0.0"})
+    assert not read_slice(Path(jar).read_bytes(), "com.example:demo-hello:1.0.0").unresolved
+
+
+@pytest.mark.further
+def test_a_slice_is_deployed_once_the_nodes_have_its_table(fake, build):
+    jar, toml = build()
+    command = ["app", "deploy", repack(jar, needing("PgSqlConnector", "database.audit")), toml]
+    assert run(command) == 2
+    fake.settings["database.audit.async_url"] = "postgresql://db/audit"
+    assert run(command) == 0
+
+
+@pytest.mark.further
+@pytest.mark.usefixtures("fake")
+def test_a_resource_that_the_image_adds_can_be_deployed_and_updated(build, capsys):
+    def deploy(version: str) -> int:
+        jar, toml = build(version)
+        return run(["app", "deploy", repack(jar, needing("HttpClient", "http")), toml])
+
+    assert run(["app", "deploy", *build()]) == 0
+    assert deploy("1.1.0") == 2
+    assert "if your image adds it, delete the application first" in capsys.readouterr().err
+    assert run(["app", "delete", "demo", "--yes"]) == 0
+    assert deploy("1.1.0") == 0
+    assert "warning: unless your image adds it" in capsys.readouterr().err
+    assert deploy("1.2.0") == 0
+
+
+@pytest.mark.further
+@settings(max_examples=50, derandomize=True, database=None, deadline=None)
+@given(st.lists(st.builds(Resource, st.text(ascii_letters), st.text(f"{ascii_letters}.-")), unique=True))
+def test_the_resources_of_a_slice_round_trip(resources: list[Resource]) -> None:
+    lines = [
+        f"resource.{n}.config={each.table}\r\nresource.{n}.type={each.type}"
+        for n, each in enumerate(resources)
+    ]
+    content = io.BytesIO((DEMO / "demo-hello-1.0.0.jar").read_bytes())
+    with zipfile.ZipFile(content, "a") as jar:
+        jar.writestr("META-INF/slice/A.manifest", "\n".join([*lines, "topic.subscription.0.config=a"]))
+    assert list(read_slice(content.getvalue(), "com.example:demo-hello:1.0.0").resources) == resources
 
 
 @pytest.mark.further

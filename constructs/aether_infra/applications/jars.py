@@ -39,6 +39,17 @@ RESOURCES: Final = "META-INF/resources.toml"
 MAX_METADATA_MIB: Final = 16
 """Limit on the data that is unpacked into memory: the metadata of a slice, or all files of a blueprint."""
 METADATA: Final = re.compile(r"META-INF/(MANIFEST\.MF|slice/[^/]+\.manifest|dependencies/[^/]+)")
+RESOURCE_KINDS: Final = {
+    "resource": "",
+    "publish.topic": "Publisher",
+    "stream.publisher": "StreamPublisher",
+    "stream.access": "StreamAccess",
+}
+"""The prefixes of the resources in a slice's descriptor, each with its default type (ManifestGenerator.java)."""
+INTERCEPTOR: Final = "MethodInterceptor"
+INTERCEPTOR_CLASS: Final = re.compile(rb"org/pragmatica/aether/[\w/]{1,80}MethodInterceptor")
+CALLED_SLICE: Final = re.compile(rb"(?s)\x01\x00.([\w.-]+:[\w.-]+):(UNRESOLVED|\d)")
+"""Coordinates in the constant pool of a class, after the tag and the length of a string."""
 BUILD_STAMP: Final = re.compile(rb"(?m)^(#.*|generated\.timestamp=.*)$")
 """The lines of the `STAMPED` files that differ between two builds of the same sources."""
 STAMPED: Final = re.compile(r"META-INF/(.*\.manifest|(.*/)?pom\.properties)")
@@ -63,6 +74,16 @@ def repository_path(artifact: str) -> str:
 
 
 @frozen
+class Resource:
+    """Something that a node must provide before a slice loads, such as a database."""
+
+    type: str
+    """The simple name of its Java type."""
+    table: str = ""
+    """The table with its settings."""
+
+
+@frozen
 class Slice:
     """A JAR with a slice."""
 
@@ -80,6 +101,9 @@ class Slice:
     """The libraries that it shares with the runtime and other slices."""
     schedules: tuple[str, ...]
     """The configuration section of each scheduled task."""
+    resources: tuple[Resource, ...] = ()
+    unresolved: tuple[str, ...] = ()
+    """The slices that it calls, and whose coordinates its build has only guessed."""
 
     @property
     def name(self) -> str:
@@ -277,6 +301,10 @@ def _parse_slice(path: Path, files: Mapping[str, bytes], content: bytes) -> Slic
     descriptors = [_parse_properties(data) for name, data in files.items() if name.endswith(".manifest")]
     envelope = manifest.get("Envelope-Version", "")
     needs = files.get(f"META-INF/dependencies/{manifest['Slice-Class']}", b"")
+    resources = [resource for each in descriptors for resource in _list_resources(each)]
+    factory = _read_class(content, manifest["Slice-Class"])
+    if INTERCEPTOR_CLASS.search(factory):  # The descriptor does not list interceptors.
+        resources.append(Resource(INTERCEPTOR))
     return Slice(
         path=path,
         artifact=artifact,
@@ -286,6 +314,8 @@ def _parse_slice(path: Path, files: Mapping[str, bytes], content: bytes) -> Slic
         dependencies=_dependencies(needs, "slices"),
         libraries=_dependencies(needs, "shared"),
         schedules=tuple(table for each in descriptors for table in _list_schedules(each)),
+        resources=tuple(dict.fromkeys(resources)),
+        unresolved=_find_unresolved(factory),
     )
 
 
@@ -303,6 +333,29 @@ def _list_routes(descriptor: Mapping[str, str]) -> Iterator[Route]:
 
 def _list_schedules(descriptor: Mapping[str, str]) -> list[str]:
     return [table for key, table in descriptor.items() if re.fullmatch(r"scheduled\.task\.\d+\.config", key)]
+
+
+def _list_resources(descriptor: Mapping[str, str]) -> Iterator[Resource]:
+    for key, table in descriptor.items():
+        match = re.fullmatch(r"(?P<entry>(?P<kind>.+)\.\d+)\.config", key)
+        if match and match["kind"] in RESOURCE_KINDS:
+            yield Resource(descriptor.get(f"{match['entry']}.type", RESOURCE_KINDS[match["kind"]]), table)
+
+
+def _read_class(jar: bytes, name: str) -> bytes:
+    """A class in a JAR; empty if it cannot be read."""
+    try:
+        with zipfile.ZipFile(io.BytesIO(jar)) as file, file.open(f"{name.replace('.', '/')}.class") as code:
+            return code.read(MAX_METADATA_MIB * 2**20)
+    except (KeyError, *ZIP_ERRORS):
+        return b""
+
+
+def _find_unresolved(factory: bytes) -> tuple[str, ...]:
+    """The slices that a factory calls without a version. Packaging adds a constant with one, and keeps the old one."""
+    versions = CALLED_SLICE.findall(factory)
+    resolved = {name for name, version in versions if version != b"UNRESOLVED"}
+    return tuple(name.decode() for name, _ in versions if name not in resolved)
 
 
 def _dependencies(file: bytes, name: str) -> tuple[str, ...]:

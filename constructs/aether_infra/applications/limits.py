@@ -41,6 +41,9 @@ def check_upload(dialect: Dialect, jar: Slice) -> Iterator[Problem]:
 def check_slice(dialect: Dialect, settings: Mapping[str, str], jar: Slice) -> Iterator[Problem]:
     """Yield the problems with running a slice on nodes that have these settings."""
     yield from _check_envelope(dialect, jar)
+    for name in jar.unresolved:
+        hint = "add the line INTERFACE=GROUP:ARTIFACT:VERSION to src/main/resources/slice-deps.properties"
+        yield Problem(jar.name, f"cannot load, because its build has not resolved the slice {name}", hint)
     blocks = dialect.has(Bug.BLOCKS_ON_SCHEDULES)
     for table in jar.schedules:
         is_configured = any(key.startswith(f"{table}.") for key in settings)

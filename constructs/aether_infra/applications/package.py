@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from graphlib import CycleError, TopologicalSorter
 from typing import Final
 
 from attrs import evolve, frozen
 
-from aether_infra.applications import limits, repository
+from aether_infra.applications import limits, repository, resources
 from aether_infra.applications.desired import UNKNOWN, Entry, Version
 from aether_infra.applications.jars import RESOURCES, Blueprint, Slice, read_blueprint, read_slice
 from aether_infra.applications.repository import checksum, download
 from aether_infra.applications.resolver import Resolver
 from aether_infra.applications.responses import Route
 from aether_infra.cluster.dialects import Bug, Dialect
-from aether_infra.errors import CommandError
+from aether_infra.errors import CommandError, ConfigError, Problem
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ManagementApi
 
@@ -47,8 +48,9 @@ def build(
     resolver = Resolver(api)
     resolver.problems += limits.check_blueprint(api.dialect, blueprint)
     jars = _resolve_all(resolver, api.dialect, blueprint, slices, old)
-    resolver.check()
     known = [jar for jar in jars.values() if jar]
+    resolver.problems += _check_resources(api, known, old)
+    resolver.check()
     counts = {name: blueprint.instances.get(name, api.dialect.min_instances) for name in jars}
     stages = _find_stages(api.dialect, blueprint, jars)
     if api.dialect.has(Bug.DROPS_ROUTES):
@@ -81,6 +83,32 @@ def _resolve_all(
         if jar:
             pending += [name for name in jar.dependencies if name not in pending]
     return jars
+
+
+def _check_resources(api: ManagementApi, slices: Sequence[Slice], old: Version | None) -> Iterator[Problem]:
+    """Yield a problem for each resource that upstream's node lacks, if trying it would stop the old version.
+
+    A team's own image can add resources, but no API lists them. So a first deployment tries, and an update can keep
+    those that the old version has.
+    """
+    unavailable = [each for jar in slices for each in resources.find_unavailable(api.dialect, jar).items()]
+    in_use = _list_resource_types(api, old) if old and unavailable else set()
+    for type_, problem in unavailable:
+        if not old:
+            report(f"warning: unless your image adds it, {problem.path} {problem.message}: {problem.hint}")
+        elif type_ not in in_use:
+            yield evolve(problem, hint=f"{problem.hint}; if your image adds it, delete the application first")
+
+
+def _list_resource_types(api: ManagementApi, version: Version) -> set[str]:
+    """The types of resources that a version uses, as far as its JARs can still be read."""
+    resolver = Resolver(api)
+    types: set[str] = set()
+    for artifact in version.slices:
+        with suppress(CommandError, ConfigError):
+            if jar := resolver.resolve(artifact, None, may_exist=True):
+                types |= {resource.type for resource in jar.resources}
+    return types
 
 
 def _find_stages(dialect: Dialect, blueprint: Blueprint, jars: Mapping[str, Slice | None]) -> dict[str, int]:

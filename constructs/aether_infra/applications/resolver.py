@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from aether_infra.applications import limits, maven, responses
+from aether_infra.applications import limits, maven, resources, responses
 from aether_infra.applications.jars import Slice, read_slice, same_content
 from aether_infra.applications.repository import checksum, download
 from aether_infra.cluster.dialects import Bug
@@ -38,6 +38,7 @@ class Resolver:
         jar = jar or self._from_maven(artifact, given)
         if jar:
             self.problems += limits.check_slice(self._api.dialect, self._settings, jar)
+            self.problems += resources.check_tables(self._api.dialect, self._settings, jar)
         else:
             self.problems += limits.check_unseen(self._api.dialect, self._settings, artifact)
         return jar

@@ -97,6 +97,9 @@ class Bug(Enum):
     BLOCKS_ON_SCHEDULES = auto()
     """`ExecutionMode` has no codec, and a command that cannot be serialized blocks consensus permanently. So a slice
     with a configured schedule is rejected."""
+    LACKS_RESOURCES = auto()
+    """The node cannot provide several resources of the SDK, and ignores their tables in a blueprint. So the resources
+    of a slice are checked before the old version stops."""
 
 
 @frozen(kw_only=True)
@@ -206,6 +209,7 @@ ALPHA: Final = Dialect(
             Bug.PINS_LIBRARY_VERSIONS,
             Bug.LOSES_LARGE_JARS,
             Bug.BLOCKS_ON_SCHEDULES,
+            Bug.LACKS_RESOURCES,
         }
     ),
     max_envelope=7,
