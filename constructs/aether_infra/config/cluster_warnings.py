@@ -1,7 +1,7 @@
 """The warnings that `validate` and the constructs share. They name the keys of `aether.toml`.
 
 Sources, in https://github.com/pragmaticalabs/pragmatica at 1.0.0-alpha and as of 2026-11: SecurityMode.java,
-AppHttpServer.java, AsyncSqlConnectorFactory.java and DynamicConfigManager.java.
+AppHttpServer.java and DynamicConfigManager.java.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from aether_infra.config.cluster_facts import (
     read_mode,
     read_setting,
 )
+from aether_infra.config.database_warnings import find_database_warnings
 from aether_infra.config.keys import rules_of, warning
 from aether_infra.config.problems import join_path, join_words, show, walk
 from aether_infra.errors import Problem
@@ -32,7 +33,6 @@ from aether_infra.plural import count
 
 REDACTED: Final = re.compile("password|secret|key|token", re.IGNORECASE)
 """The management API redacts a setting only if its path contains one of these words."""
-ASKS_FOR_TLS: Final = re.compile(r"[?&](sslmode=(?!disable)|ssl(=true|&|$))", re.IGNORECASE)
 FIRST_UNPRIVILEGED_PORT: Final = 1024
 
 
@@ -133,13 +133,8 @@ def _warn_of_foreign_tokens(facts: ClusterFacts) -> Iterator[Problem]:
 
 
 @warning
-def _warn_of_ignored_database_tls(facts: ClusterFacts) -> Iterator[Problem]:
-    for path, value in walk(facts.cluster.settings, ""):
-        if re.fullmatch(r"database\.(.+\.)?async_url", path) and ASKS_FOR_TLS.search(str(value)):
-            message = (
-                "asks for TLS, but the driver of Aether 1.0.0-alpha ignores that and connects in plain text"
-            )
-            yield Problem(path, message, "see `aether-infra docs database`")
+def _warn_of_databases(facts: ClusterFacts) -> Iterator[Problem]:
+    yield from find_database_warnings(facts)
 
 
 @warning
