@@ -18,7 +18,7 @@ print_size() {
 for host in a b; do echo "the host $host has size $((((size + 1)) * size + LONG_TIMEOUT))" --size=1; done
 }
 echo 1 2 | { read -r first rest; awk -v size="$rest" 'BEGIN{print size}'; echo "${first}st"; }
-if [ -n "$rest" ]; then echo no; else print_size && echo "$LONG_TIMEOUT" "$size$API_PATH"; fi
+if [ -n "$rest" ]; then echo no; elif false; then echo no; else print_size && echo "$LONG_TIMEOUT" "$size$API_PATH"; fi
 """
 
 

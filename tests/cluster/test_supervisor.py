@@ -81,7 +81,8 @@ def test_editing_a_comment_or_a_private_name_restarts_no_node():
     ],
 )
 def test_admin_key_is_found_in_any_list_that_a_node_accepts(shell, keys):
-    assert shell('printf %s "$admin_key"', environment={"AETHER_API_KEYS": keys}) == r"k\t1"
+    written = shell('write_key_files; cat "$WGET_KEY_FILE-admin"', environment={"AETHER_API_KEYS": keys})
+    assert written == "header = X-API-Key: k\\t1\n"
 
 
 def test_requests_to_nodes_ignore_the_proxy_of_the_applications(shell, tmp_path):
@@ -137,6 +138,28 @@ def test_api_keys_are_sent_but_are_not_among_the_arguments(shell, tmp_path):
         )
         node.shutdown()
     assert printed.split() == list(keys.values())
+
+
+@pytest.mark.parametrize(
+    ("status", "printed", "sent"),
+    [(200, "client 0", {"client"}), (503, "8", {"client"}), (403, "own 0", {"client", "own"})],
+    ids=["accepted", "another error", "rejected"],
+)
+def test_only_a_node_that_rejects_the_client_key_gets_the_operator_key(shell, status, printed, sent):
+    keys = {"AETHER_API_KEY": "own", "AETHER_API_KEYS": "admin", "AETHER_CLIENT_KEY": "client"}
+    received = set()
+
+    def respond(_method, _path, key, _body):
+        received.add(key)
+        return status if key == "client" else 200, f"{key} ".encode()
+
+    with listen(("127.0.0.1", 0), respond) as node:
+        output = shell(
+            "write_key_files; get 127.0.0.1 /; echo $?", "", keys, MANAGEMENT_PORT=node.server_port
+        )
+        node.shutdown()
+    assert output.strip() == printed
+    assert received == sent
 
 
 HEALTHY = {

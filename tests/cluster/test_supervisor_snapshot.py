@@ -12,4 +12,5 @@ from aether_infra.cluster.releases import RELEASES
 
 def test_the_supervisor_of_each_release(snapshot: SnapshotAssertion) -> None:
     scripts = {each.name: AetherCluster(name="shop", release=each).start_command[2] for each in RELEASES}
+    scripts["with HAProxy"] = AetherCluster(name="shop", max_concurrent_requests=1).start_command[2]
     assert {name: sha256(script.encode()).hexdigest()[:12] for name, script in scripts.items()} == snapshot

@@ -20,7 +20,7 @@ from aether_infra.errors import AetherInfraError
 API_KEYS: Final = "AETHER_API_KEYS"
 """Variable with the list of keys."""
 API_KEY: Final = "AETHER_API_KEY"
-"""Variable with the key that health checks and the runtime manager use."""
+"""Variable with the key of the runtime manager. Supervisors use it if a node rejects the client key."""
 CLIENT_KEY: Final = "AETHER_CLIENT_KEY"
 """Variable with the key for clients of the applications. It is separate from the list, so that adding it to a running
 cluster does not regenerate the other keys."""
@@ -37,7 +37,7 @@ class Permission(IntEnum):
     VIEWER = 1
     """Read-only access."""
     OPERATOR = 2
-    """Manage and scale workers."""
+    """Manage and scale workers, change settings, and deploy code."""
     ADMIN = 3
     """Manage core nodes, DNS records and applications."""
 
@@ -47,7 +47,7 @@ SERVICE_NAME = "aether-infra"
 CLIENT_NAME = "client"
 ROLES: Final = {
     OPERATOR_NAME: Permission.ADMIN,  # for the people who run the cluster
-    SERVICE_NAME: Permission.OPERATOR,  # for health checks and the runtime manager
+    SERVICE_NAME: Permission.OPERATOR,  # for the runtime manager
     CLIENT_NAME: Permission.VIEWER,
 }
 """The role of each generated key, by name."""
@@ -67,9 +67,8 @@ JOIN_SCRIPT: Final = f"""\
 {API_KEYS}=$(printf %s "${{{API_KEYS}:-}}" | tr ';' '\\n' | sed -E \\
     's/^[^:]*: *(viewer|operator)\\s*$/&:service:\\1/I; s/^[^:]*:[^:]*: *(viewer|operator)\\s*$/&:\\1/I' | tr '\\n' ';')
 # The node takes all API keys from one list, in which the last entry for a key wins.
-{API_KEYS}="${{{API_KEY}:+{_format_generated(f"${API_KEY}", SERVICE_NAME)};}}${{{API_KEYS}:-}}"
-{API_KEYS}="${API_KEYS}${{{CLIENT_KEY}:+;{_format_generated(f"${CLIENT_KEY}", CLIENT_NAME)}}}"
-export {API_KEYS}
+export {API_KEYS}="${{{API_KEY}:+{_format_generated(f"${API_KEY}", SERVICE_NAME)};}}${API_KEYS}\
+${{{CLIENT_KEY}:+;{_format_generated(f"${CLIENT_KEY}", CLIENT_NAME)}}}"
 """
 """The part of the supervisor that merges the keys of all three variables into `AETHER_API_KEYS`."""
 

@@ -40,9 +40,10 @@ SHELL_SHORT_WORD: Final = re.compile(r"\b[a-z]{2}\b|(?<=\$)[a-z]\b")
 """A keyword, command or variable that a short name could hide."""
 SHELL_LAYOUT: Final = (
     (r"; (then|else|do)\s", r"\n\1\n"),
-    (r"; (fi|done)\b", r"\n\1"),
+    (r"; (elif|fi|done)\b", r"\n\1"),
     (r" (&&|\|\|?|;;)\s", r"\1"),
     (r"\(\) \{", "(){"),
+    (r"\{ ", r"{\n"),
     (r"; \}", r"\n}"),
     (r"=''(?=\s)", "="),
     (r"\[ -n ", "[ "),

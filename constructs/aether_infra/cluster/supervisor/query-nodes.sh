@@ -1,8 +1,8 @@
 # Requests to the management API and the health port of Aether nodes, and the peer list.
 #
-# Reads: ADMIN_REQUEST_TIMEOUT AETHER_API_KEY AETHER_API_KEYS API_STATUS CLUSTER_PEERS CORE_MAX HEALTH_PORT
-#   LIVENESS_PATH MANAGEMENT_PORT NODE_ID REQUEST_TIMEOUT TIMED_OUT WGET_KEY_FILE WRITE_TIMEOUT core core_peers earlier
-#   is_core later later_count others own_path voter_hosts
+# Reads: ADMIN_REQUEST_TIMEOUT AETHER_API_KEY AETHER_API_KEYS AETHER_CLIENT_KEY API_STATUS CLUSTER_PEERS CORE_MAX
+#   HEALTH_PORT HTTP_ERROR LIVENESS_PATH MANAGEMENT_PORT NODE_ID REQUEST_TIMEOUT TIMED_OUT WGET_KEY_FILE WRITE_TIMEOUT
+#   core core_peers earlier is_core later later_count others own_path voter_hosts
 # Sets: HTTP_ERROR TIMED_OUT WGET_KEY_FILE core core_peers earlier is_core later later_count leader members others
 #   own_host position voter_hosts
 
@@ -32,9 +32,15 @@ choose_address() { # host
         if [ "$known_host" = "$1" ]; then target_host=${known_address:-$1}; fi
     done </tmp/addresses
 }
+# Reads with the client key, which cannot change anything. While that key is being replaced or retired, a peer can
+# reject it, and only then gets the operator key. The exit status of wget is the same for every error response.
 get() { # host, path, optional timeout
     choose_address "$1"
-    WGETRC=$WGET_KEY_FILE request "${3:-$REQUEST_TIMEOUT}" "http://$target_host:$MANAGEMENT_PORT$2" 2>/dev/null
+    set -- "${3:-$REQUEST_TIMEOUT}" "http://$target_host:$MANAGEMENT_PORT$2"
+    WGETRC=$WGET_KEY_FILE request "$@" 2>/dev/null
+    read_result=$?
+    [ "$read_result" = "$HTTP_ERROR" ] && WGETRC=$WGET_KEY_FILE request "$@" -S 2>&1 | grep -q ' 403 ' || return "$read_result"
+    WGETRC=$WGET_KEY_FILE-operator request "$@" 2>/dev/null
 }
 # Starting processes is most of the supervisor's CPU time, so a round first checks whether anything has changed.
 get_all() { # paths on this node
@@ -44,14 +50,14 @@ get_all() { # paths on this node
     done
     WGETRC=$WGET_KEY_FILE request "$REQUEST_TIMEOUT" "$@" 2>/dev/null
 }
-# A key without a role has the ADMIN role.
-admin_key=$(printf %s "$AETHER_API_KEYS" | tr -d ' \t\r' | tr ';' '\n' | grep -viE '^$|:(viewer|operator)$' |
-    head -n 1 | cut -d : -f 1)
 # Every process of the host can read a command's arguments, so wget reads the keys from configuration files.
 WGET_KEY_FILE=/tmp/wgetrc
 write_key_files() {
-    printf 'header = X-API-Key: %s\n' "$AETHER_API_KEY" >"$WGET_KEY_FILE"
-    printf 'header = X-API-Key: %s\n' "$admin_key" >"$WGET_KEY_FILE-admin"
+    printf 'header = X-API-Key: %s\n' "${AETHER_CLIENT_KEY:-$AETHER_API_KEY}" >"$WGET_KEY_FILE"
+    printf 'header = X-API-Key: %s\n' "$AETHER_API_KEY" >"$WGET_KEY_FILE-operator"
+    # A key without a role has the ADMIN role.
+    printf 'header = X-API-Key: %s\n' "$(printf %s "$AETHER_API_KEYS" | tr -d ' \t\r' | tr ';' '\n' |
+        grep -viE '^$|:(viewer|operator)$' | head -n 1 | cut -d : -f 1)" >"$WGET_KEY_FILE-admin"
 }
 admin_request() { # path on this node, options of wget
     request_path=$1
