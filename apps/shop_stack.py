@@ -1,23 +1,35 @@
 #!/usr/bin/env python3
 """A complete stack: an Aether cluster with RDS PostgreSQL, a bucket and a sidecar.
 
-Run `python apps/shop_stack.py`, then `terraform -chdir=cdktf.out/stacks/shop init` and `apply`. Before you destroy it,
-apply it once with PROTECT=false in the environment.
+RDS requires TLS, so the nodes need the patched image with its CAs. Build it as `aether-infra docs database` says,
+with https://truststore.pki.rds.amazonaws.com/global/global-bundle.pem as `database-ca.pem`, and push it to ECR. Then:
+
+    python apps/shop_stack.py
+    terraform -chdir=cdktf.out/stacks/shop init
+    terraform -chdir=cdktf.out/stacks/shop apply -var image=REPOSITORY@DIGEST
+
+Before you destroy the stack, synthesize and apply it once with PROTECT=false in the environment.
 """
 
 import os
 
+from aether_infra import AetherCluster
 from aether_infra.aws import FargateCluster, Network, SecurityGroup
-from cdktf import App, TerraformOutput, TerraformStack
+from cdktf import App, TerraformOutput, TerraformStack, TerraformVariable
 from cdktf_cdktf_provider_aws.db_instance import DbInstance
 from cdktf_cdktf_provider_aws.db_subnet_group import DbSubnetGroup
 from cdktf_cdktf_provider_aws.provider import AwsProvider
 from cdktf_cdktf_provider_aws.s3_bucket import S3Bucket
+from cdktf_cdktf_provider_aws.secretsmanager_secret import SecretsmanagerSecret
+from cdktf_cdktf_provider_aws.secretsmanager_secret_version import SecretsmanagerSecretVersion
+
+JDBC_PARAMETERS = "sslmode=verify-full&sslrootcert=/app/database-ca.pem&socketTimeout=15&connectTimeout=3"
 
 protect = os.environ.get("PROTECT") != "false"
 app = App()
 stack = TerraformStack(app, "shop")
 AwsProvider(stack, "aws", region="us-west-2")
+image = TerraformVariable(stack, "image", type="string", description="The patched image with the CAs of RDS")
 network = Network(stack, "network", zones=3)
 
 database = DbInstance(
@@ -29,9 +41,7 @@ database = DbInstance(
     storage_encrypted=True,
     db_name="shop",
     username="shop",
-    # RDS rotates this password every seven days, and nodes read it only when they start. In production, give the
-    # applications their own database user and secret.
-    manage_master_user_password=True,
+    multi_az=True,
     db_subnet_group_name=DbSubnetGroup(stack, "database-subnets", subnet_ids=network.private_subnet_ids).name,
     vpc_security_group_ids=[
         SecurityGroup(stack, "database-access", name="shop-db", vpc_id=network.vpc_id).id
@@ -40,28 +50,38 @@ database = DbInstance(
     deletion_protection=protect,
     skip_final_snapshot=not protect,
 )
+
+# Nodes read the password only when they start, and RDS would rotate one that it manages every seven days. This one
+# stays the same. Write-only arguments and an ephemeral resource, which has no class, keep it out of the state.
+secret = SecretsmanagerSecret(stack, "password", name_prefix="shop-database-")
+password = SecretsmanagerSecretVersion(
+    stack, "password-value", secret_id=secret.arn, secret_string_wo_version=1
+)
+password.add_override("secret_string_wo", "${uuid()}")
+stored = "ephemeral.aws_secretsmanager_secret_version.password"
+stack.add_override(stored, {"secret_id": password.secret_id, "version_id": password.version_id})
+database.add_override("password_wo", f"${{{stored}.secret_string}}")
+database.add_override("password_wo_version", 1)
+
 bucket = S3Bucket(stack, "invoices", bucket_prefix="shop-invoices-")
 
 cluster = FargateCluster(
     stack,
     "shop",
-    image="ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha",
+    image=image.string_value,
+    cluster=AetherCluster(name="shop", max_concurrent_requests=32),
     network=network,
     public=True,
     execute_command=True,  # the CLI tunnels to the management API through ECS Exec
     protect=protect,
     environment={"INVOICE_BUCKET": bucket.bucket},
-    secrets={"DB_PASSWORD": f"{database.master_user_secret.get(0).secret_arn}:password::"},
+    secrets={"DB_PASSWORD": secret.arn},
     settings={
         "database": {
-            "type": "POSTGRESQL",
-            "name": "shop",
-            "host": database.address,
-            "port": 5432,
-            "database": "shop",
+            "jdbc_url": f"jdbc:postgresql://{database.address}:5432/shop?{JDBC_PARAMETERS}",
             "username": "shop",
             "password": "${env:DB_PASSWORD}",
-            "async_url": f"postgresql://{database.address}:5432/shop",
+            "pool_config": {"max_connections": 10, "connection_timeout": "10s", "max_lifetime": "30s"},
         }
     },
 )

@@ -193,6 +193,9 @@ def test_apply_and_destroy(example: str, cli: str, cluster: Cluster) -> None:  #
 def test_complete_example(cli: str, cluster: Cluster, tmp_path: Path) -> None:  # noqa: ARG001 - `connect` reads it
     environment = os.environ | {"CDKTF_OUTDIR": str(tmp_path / "out"), "PROTECT": "false"}
     subprocess.run([sys.executable, ROOT / "apps/shop_stack.py"], env=environment, check=True, timeout=300)
+    cluster.directory.mkdir(exist_ok=True)
+    image = "123456789012.dkr.ecr.us-west-2.amazonaws.com/shop-node:1.0.0"
+    (cluster.directory / "terraform.tfvars").write_text(f'image = "{image}"', "utf-8")
     cluster.apply(tmp_path / "out/stacks/shop")
     assert cluster.read_outages()[-1].startswith("[]")
 
@@ -200,7 +203,12 @@ def test_complete_example(cli: str, cluster: Cluster, tmp_path: Path) -> None:  
     response = cluster.client("ecs").describe_task_definition(taskDefinition="shop-node-1")
     node, sidecar = response["taskDefinition"]["containerDefinitions"]
     environment = {each["name"]: each["value"] for each in node["environment"]}
-    assert f'host = "{database["Endpoint"]["Address"]}"' in environment["NODE_SETTINGS"]
+    url = f"jdbc:postgresql://{database['Endpoint']['Address']}:5432/shop?sslmode=verify-full&"
+    assert url in environment["NODE_SETTINGS"]
+    assert "MasterUserSecret" not in database, "RDS would rotate the password"
+    [secret] = [each["valueFrom"] for each in node["secrets"] if each["name"] == "DB_PASSWORD"]
+    password = cluster.client("secretsmanager").get_secret_value(SecretId=secret)["SecretString"]
+    assert password not in (cluster.directory / "terraform.tfstate").read_text("utf-8")
     cluster.client("s3").head_bucket(Bucket=environment["INVOICE_BUCKET"])
     assert sidecar["name"] == "otel"
     group_id = database["VpcSecurityGroups"][0]["VpcSecurityGroupId"]

@@ -1,0 +1,119 @@
+"""The steps that check "Connect a database"."""
+
+from __future__ import annotations
+
+import os
+import signal
+import time
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime
+from pathlib import Path
+
+from local_cluster import Node, containers, log
+from service_cluster import ServiceCluster, expect
+
+from aether_infra.operations.logs import Level, LevelFilter
+from aether_infra.remote.logs import LogEntry
+
+FAILOVER_SECONDS = 60
+VISIT = ("POST /visits", '{"name": "you"}')
+
+
+class DatabaseSteps(ServiceCluster):
+    def deploy_manual(self) -> tuple[int, str]:
+        return self.run_app("deploy", *self.manual.glob("demo/target/*.jar"))
+
+    def wrong_ca(self) -> None:
+        """The deployment fails, and `logs --level warn` has the cause. Then add the right CA to the bundle."""
+        expect(self.deploy_manual(), 1, "Nothing was deployed")
+        entries = [LogEntry(datetime.now(UTC), "node", line) for line in self.read_logs().splitlines()]
+        shown = filter(LevelFilter(Level.WARN).accepts, entries)
+        assert any("PKIX path building failed" in entry.text for entry in shown)
+        self.trusted.write_bytes(self.trusted.read_bytes() + self.database.ca.read_bytes())
+
+    def migration(self) -> None:
+        expect(self.deploy_manual(), 0)
+        for number, node in enumerate(self.nodes, 1):
+            expect(self.send(*VISIT, node=node), 200, f'{{"id":{number}}}')
+        self.assert_encrypted()
+
+    def assert_encrypted(self) -> None:
+        query = (
+            "SELECT DISTINCT ssl FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE usename = 'shop'"
+        )
+        assert self.database.query(query) == "t"
+
+    def jdbc(self) -> None:
+        expect(self.deploy_slices("queries", "queries"), 0)
+        expect(self.send("GET /queries/transaction"), 200, '"a"')
+        expect(self.send("GET /queries/offset"), 200, "1970-01-01")
+        expect(self.send("GET /queries/numbered"), 500, "column index is out of range")
+        expect(self.send("GET /queries/instant"), 500, "java.time.Instant")
+        expect(self.send("GET /queries/slow"), 500, "canceling statement")
+        expect(self.deploy_slices("queries", "queries", "postgres"), 2, "@PgSql needs async_url")
+
+    def pgbouncer(self) -> None:
+        expect(self.deploy_slices("queries", "queries", "postgres"), 0)
+        expect(self.send("GET /postgres/a"), 200, '"a"')
+        expect(self.send("GET /queries/transaction"), 200, '"a"')
+        expect(self.send("GET /queries/numbered"), 200, '"a"')
+        expect(self.send("GET /queries/instant"), 200, "1970-01-01")
+        self.assert_encrypted()
+
+    def kill_pgbouncer(self) -> None:
+        node = self.nodes[0]
+        [process] = [
+            each for each in containers.processes(node.containers[0].process.pid) if is_pgbouncer(each)
+        ]
+        os.kill(process, signal.SIGKILL)
+        self.wait_for("queries work with a new PgBouncer", lambda: self.queries_work(node))
+
+    def queries_work(self, node: Node) -> bool:
+        """Whether more queries in a row succeed than the pool has connections."""
+        return all(self.send(*VISIT, node=node)[0] == 200 for _ in range(20))
+
+    def failover(self) -> None:
+        """With full pools, and one client for each node, which finds the dead connections one at a time."""
+        for node in self.nodes:
+            self.fill_pool(node)
+        self.database.fail_over()
+        started_at = time.monotonic()
+
+        def recover(node: Node) -> None:
+            self.wait_for(f"queries work on {node.id}", lambda: self.queries_work(node))
+
+        list(self.pool.map(recover, self.nodes))
+        assert time.monotonic() - started_at <= FAILOVER_SECONDS
+        self.assert_encrypted()
+
+    def start_without_database(self) -> None:
+        """A node that starts during an outage of the database must recover by itself."""
+        node = self.nodes[-1]
+        node.may_restart = True
+        self.database.stop()
+        self.kill_containers({node: 1})
+        failure = "Failed to initialize pool: Connection to"
+        self.wait_for("the slice fails", lambda: failure in node.log.read_text("utf-8", "replace"))
+        self.database.start(self.database.active)
+        self.wait_for("queries work on the others", lambda: all(map(self.queries_work, self.nodes[:-1])))
+        complete = 'aether_infra_application_complete{application="com.example:demo"} 1'
+        self.wait_for("all instances run", lambda: complete in node.metrics())
+        self.wait_until_healthy("the database returned")
+        assert all(map(self.queries_work, self.nodes))
+
+    def fill_pool(self, node: Node) -> None:
+        with ThreadPoolExecutor(20) as clients:
+            for outcome in clients.map(lambda _: self.send("GET /queries/second", node=node), range(20)):
+                expect(outcome, 200)
+        log(
+            self.database.query(
+                "SELECT count(*) || ' connections' FROM pg_stat_activity WHERE usename = 'shop'"
+            )
+        )
+
+
+def is_pgbouncer(process: int) -> bool:
+    try:
+        return Path(f"/proc/{process}/comm").read_text("utf-8") == "pgbouncer\n"
+    except OSError:
+        return False

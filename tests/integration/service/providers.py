@@ -1,0 +1,116 @@
+"""What a cloud provides beside the cluster: a PostgreSQL with a standby, and an identity provider.
+
+They run in the namespaces of `local_cluster.py`, and end with them.
+"""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+import threading
+import time
+from base64 import urlsafe_b64encode
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+from cryptography.hazmat.primitives.asymmetric import padding, rsa
+from cryptography.hazmat.primitives.hashes import SHA256
+from local_cluster import GATEWAY, WORK, run
+
+HOST = "db.example.com"
+PASSWORD = 'a "quoted" \\ pa$$word'  # noqa: S105 - test data
+ADDRESSES = {"primary": "10.77.254.1", "standby": "10.77.254.2"}
+
+
+def create_certificate(name: str, issuer: Path | None = None) -> Path:
+    """Write a certificate and its key. Without an issuer, it is that of a CA."""
+    path = WORK / f"{name}.pem"
+    command = f"openssl req -x509 -newkey ec -pkeyopt group:P-256 -noenc -subj /CN={name}"
+    if issuer:
+        command += f" -CA {issuer} -CAkey {issuer}.key -addext subjectAltName=DNS:{name}"
+    run(f"{command} -out {path} -keyout {path}.key")
+    return path
+
+
+class Database:
+    """Accepts only TLS from the network. `hosts` is the nodes' `/etc/hosts`, which has its current address."""
+
+    def __init__(self, hosts: Path) -> None:
+        self.hosts = hosts
+        self.directory = WORK / "postgres"
+        self.directory.mkdir()
+        self.ca = create_certificate("provider")
+        certificate = create_certificate(HOST, self.ca)
+        run(f"chown postgres {self.directory} {certificate}.key")
+        self.run("initdb", "--no-sync", "--auth=trust", "primary")
+        rules = "local all all trust\nlocal replication all trust\nhostssl all all all scram-sha-256\n"
+        (self.directory / "primary/pg_hba.conf").write_text(rules, "utf-8")
+        settings = f"ssl = on\nssl_cert_file = '{certificate}'\nssl_key_file = '{certificate}.key'\n"
+        (self.directory / "primary/postgresql.conf").write_text(f"{settings}shared_buffers = 8MB\n", "utf-8")
+        for address in ADDRESSES.values():
+            run(f"ip address add {address}/16 dev cluster")
+        self.active = "primary"
+        self.start("primary")
+        self.publish_address()
+        self.query(f"CREATE USER shop PASSWORD '{PASSWORD}'")
+        self.query("CREATE DATABASE shop OWNER shop")
+
+    def run(self, program: str, *arguments: str) -> str:
+        command = [max(Path("/usr/lib/postgresql").glob(f"*/bin/{program}")), *arguments]
+        return subprocess.check_output(command, cwd=self.directory, user="postgres", text=True, timeout=300)
+
+    def start(self, name: str) -> None:
+        options = f"-h {ADDRESSES[name]} -k {self.directory / name}"
+        self.run("pg_ctl", "start", "-D", name, "-l", f"{name}.log", "-o", options)
+
+    def stop(self) -> None:
+        self.run("pg_ctl", "stop", "-D", self.active, "--mode=immediate")
+
+    def query(self, statement: str) -> str:
+        return self.run("psql", f"--host={self.directory / self.active}", "-Atc", statement).strip()
+
+    def publish_address(self) -> None:
+        self.hosts.write_text(f"127.0.0.1 localhost\n{ADDRESSES[self.active]} {HOST}\n", "utf-8")
+
+    def fail_over(self) -> None:
+        """Promote a standby. The old address drops every packet, so no client sees its connection close."""
+        old = self.active
+        [new] = ADDRESSES.keys() - {old}
+        shutil.rmtree(self.directory / new, ignore_errors=True)
+        self.run("pg_basebackup", f"--host={self.directory / old}", "--checkpoint=fast", "-R", "-D", new)
+        (self.directory / new / ".s.PGSQL.5432.lock").unlink()
+        self.start(new)
+        run("iptables --wait --flush")
+        run(f"iptables --wait --append INPUT --destination {ADDRESSES[old]} --jump DROP")
+        run(f"iptables --wait --append OUTPUT --source {ADDRESSES[old]} --jump DROP")
+        self.stop()
+        self.run("pg_ctl", "promote", "-D", new)
+        self.active = new
+        self.publish_address()
+
+
+def encode(data: bytes) -> str:
+    return urlsafe_b64encode(data).decode().rstrip("=")
+
+
+class IdentityProvider:
+    """Publishes its signing key (RFC 7517), and issues tokens (RFC 7519)."""
+
+    def __init__(self) -> None:
+        self.key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
+        modulus = encode(self.key.public_key().public_numbers().n.to_bytes(256))
+        public = {"kty": "RSA", "kid": "1", "alg": "RS256", "use": "sig", "n": modulus, "e": "AQAB"}
+        self.jwks = json.dumps({"keys": [public]})
+        directory = WORK / "login"
+        directory.mkdir()
+        (directory / "jwks.json").write_text(self.jwks, "utf-8")
+        server = ThreadingHTTPServer((GATEWAY, 80), partial(SimpleHTTPRequestHandler, directory=directory))
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.url = f"http://{GATEWAY}/jwks.json"
+
+    def issue(self, **claims: object) -> str:
+        parts = ({"alg": "RS256", "kid": "1"}, {"sub": "user", "exp": int(time.time()) + 3600, **claims})
+        text = ".".join(encode(json.dumps(part).encode()) for part in parts)
+        return f"{text}.{encode(self.key.sign(text.encode(), padding.PKCS1v15(), SHA256()))}"

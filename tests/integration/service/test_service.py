@@ -1,0 +1,63 @@
+"""A service on real nodes: the manual's database, the API keys, and each row of the table of Aether's features.
+
+It needs Debian's PostgreSQL, PgBouncer and HAProxy, Maven with Aether's SDK 1.0.0-alpha, openssl and iptables.
+An image in `AETHER_IMAGE_FILES` must have PgBouncer.
+"""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import tomllib
+from functools import partial
+from pathlib import Path
+
+import database_manual
+import pytest
+from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps, write_stack
+from doc_pages import ROOT, blocks
+from service_steps import list_steps
+
+from aether_infra.aws.constructs.fargate import FargateCluster
+from aether_infra.cluster.releases import DEFAULT_RELEASE
+
+pytestmark = [
+    *MARKS,
+    pytest.mark.skipif(NODE_RELEASE != DEFAULT_RELEASE, reason="needs a real 1.0.0-alpha in AETHER_NODE_JAR"),
+]
+HERE = Path(__file__).parent
+TABLES = tomllib.loads((HERE / "tables.toml").read_text("utf-8"))
+
+
+def write_stacks(directory: Path) -> list[Path]:
+    """The manual's settings for JDBC, and those for PgBouncer together with JSON Web Tokens and HAProxy."""
+    [jwt] = [each for each in blocks(ROOT / "docs/how-to/releases.md", "toml") if "jwks_url" in each]
+    authentication = {"app-http": tomllib.loads(jwt)["app-http"] | {"jwks_url": "${env:JWKS_URL}"}}
+    paths = []
+    for url_key, tables, limit in (("jdbc_url", TABLES, None), ("async_url", TABLES | authentication, 32)):
+        settings = database_manual.read_settings(url_key)
+        cloud = settings.pop("cloud")
+        path = write_stack(
+            partial(FargateCluster, secrets=cloud["secrets"]),
+            directory / f"{url_key}.json",
+            max_concurrent_requests=limit,
+            settings=settings | tables,
+            command=cloud.get("command", ()),
+            java_options="-XX:TieredStopAtLevel=1",
+            garbage_collector="g1",
+        )
+        paths.append(path)
+    return paths
+
+
+def test_a_service_works_as_documented(subtests, tmp_path):
+    jar = tmp_path / "aether-node.jar"
+    for script, *arguments in (("patch-netty.sh", NODE_JAR, jar), ("add-jdbc-driver.sh", jar)):
+        subprocess.run(["sh", ROOT / "tools/node-image" / script, *arguments], check=True, timeout=500)
+    database_manual.write_files(tmp_path / "manual")
+    database_manual.write_files(tmp_path / "features")
+    shutil.copytree(HERE / "slices", tmp_path / "features/demo/src", dirs_exist_ok=True)
+    database_manual.build(tmp_path / "manual")
+    database_manual.build(tmp_path / "features")
+    jdbc, pgbouncer = write_stacks(tmp_path)
+    run_steps(subtests, str(HERE / "run_service.py"), jdbc, *list_steps(jdbc, pgbouncer), jar=str(jar))

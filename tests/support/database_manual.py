@@ -1,0 +1,45 @@
+"""The files, settings and commands of the page "Connect a database"."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import subprocess
+import tomllib
+from pathlib import Path
+from typing import Any
+
+from doc_pages import ROOT, blocks
+
+PAGE = ROOT / "docs/how-to/database.md"
+
+
+def read_settings(url_key: str) -> dict[str, Any]:
+    """The part of `aether.toml` that has `jdbc_url`, or `async_url`."""
+    [block] = [each for each in blocks(PAGE, "toml") if url_key in each]
+    return tomllib.loads(block)
+
+
+def list_image_files() -> set[str]:
+    """The files that the Dockerfiles copy to `/app`."""
+    copied = re.findall(r"(?m)^COPY \S+ (.+) /app/", "".join(blocks(PAGE, "dockerfile")))
+    return set(" ".join(copied).split())
+
+
+def write_files(directory: Path) -> None:
+    """Write the demo with the page's dependency, and each block that begins with a comment with its path."""
+    shutil.copytree(ROOT / "applications/demo", directory / "demo", ignore=shutil.ignore_patterns("target"))
+    pom = directory / "demo/pom.xml"
+    [dependency] = blocks(PAGE, "xml")
+    pom.write_text(pom.read_text("utf-8").replace("</dependencies>", f"{dependency}</dependencies>"), "utf-8")
+    for block in blocks(PAGE, r"\w+"):
+        if named := re.match(r"(?:#|--|//) (\S+)\n", block):
+            path = directory / named[1]
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(block, "utf-8")
+
+
+def build(directory: Path) -> None:
+    """Run the page's Maven command."""
+    [command] = re.findall(r"(?m)^\$ (mvn .*)", PAGE.read_text("utf-8"))
+    subprocess.run(command.split(), cwd=directory, check=True, timeout=900)

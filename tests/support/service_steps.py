@@ -1,0 +1,47 @@
+"""The scenario of `tests/integration/service/`, and which of its steps proves each row of the table of features."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from steps import AnyStep, Roll, Step, Stress
+
+FEATURES = {
+    "HTTP routes with API keys": "routes",
+    "Routes that require a role": "roles",
+    "JSON Web Tokens": "jwt",
+    "Routes declared `public`": "public_routes",
+    "CORS preflight": "cors",
+    "`HEAD` on a `GET` route": "head",
+    "WebSockets": "websockets",
+    "Calls between slices": "calls",
+    "Messages over 1 MiB between nodes": "large_messages",
+    "Publish and subscribe": "events",
+    "Stream publishers": "stream_publishers",
+    "Streams of the management API": "api_streams",
+    "`@Sql` and transactions": "jdbc",
+    "Migrations": "migration",
+    "`@PgSql`": "pgbouncer",
+    "The JDK's HTTP client": "jdk_client",
+    "`@Http`": "http_client",
+    "Interceptors": "interceptors",
+    "Settings in `resources.toml`": "blueprint_tables",
+    "Scheduled tasks": "schedules",
+}
+
+
+def list_steps(jdbc: Path, pgbouncer: Path) -> list[AnyStep]:
+    """The steps, given the two stacks. Those that harm the cluster come last."""
+
+    def checks(names: str) -> list[Stress]:
+        return list(map(Stress, names.split()))
+
+    return [
+        Step.START,
+        *checks("routes roles public_routes cors head websockets calls events jdk_client keys"),
+        *checks("http_client interceptors stream_publishers create_stream wrong_ca replace_client_key"),
+        Roll(to=jdbc),
+        *checks("api_streams migration jdbc failover start_without_database"),
+        Roll(to=pgbouncer),
+        *checks("jwt pgbouncer failover kill_pgbouncer blueprint_tables large_messages schedules"),
+    ]
