@@ -36,7 +36,6 @@ skip-check:
   - CKV_AZURE_166 # quarantine needs your scanner to release each image
 
   # Azure: other checks
-  - CKV_AZURE_160 # the example serves a public application over HTTP, because Azure Load Balancer cannot terminate TLS
   - CKV_AZURE_164 # new registries cannot enable Docker Content Trust since 2026-05-31
   - CKV_AZURE_165 # a cluster runs in one region, so a registry replica would be unused
   - CKV_AZURE_226 # the example's VM size has no local disk; where a size has enough, AKS defaults to ephemeral OS disks
