@@ -8,7 +8,7 @@ import shutil
 import socket
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from http.client import HTTPResponse
 
 import pytest
@@ -123,6 +123,15 @@ def test_slow_uploads_block_only_other_uploads(proxy, framing):
     client.sendall(b"small")
     respond(proxy.receive())
     assert read_response(client).status == 200
+
+
+def test_no_client_inherits_a_connection_that_has_carried_trailers(proxy):
+    client = proxy.send("POST /", f"Transfer-Encoding: chunked\r\n\r\n0\r\nTag: {'x' * 9000}\r\n")
+    connection = proxy.receive()
+    respond(connection, headers="")
+    assert read_response(client).status == 200
+    with suppress(ConnectionResetError):
+        assert not connection.recv(1)
 
 
 def test_health_checks_are_not_shed(proxy):
