@@ -1,4 +1,7 @@
-"""Clusters with `max_concurrent_requests`: the supervisor runs real HAProxy in front of each node."""
+"""Clusters with `max_concurrent_requests`: the supervisor runs real HAProxy in front of each node.
+
+The rolling updates use real nodes if `AETHER_NODE_JAR` is set.
+"""
 
 from __future__ import annotations
 
@@ -10,6 +13,8 @@ from cluster_scenarios import MARKS, run_steps, write_stack
 from steps import Roll, Step, Stress
 
 from aether_infra.aws.constructs.fargate import FargateCluster
+from aether_infra.cluster.releases import RELEASES
+from aether_infra.kubernetes.constructs.aether_workload import AetherWorkload
 
 pytestmark = [*MARKS, pytest.mark.skipif(not shutil.which("haproxy"), reason="needs HAProxy")]
 write = partial(write_stack, FargateCluster, java_options="-XX:TieredStopAtLevel=1")
@@ -23,6 +28,14 @@ def scenario(subtests):
 def test_the_proxy_sheds_load_is_supervised_and_serves_during_a_drain(scenario, tmp_path):
     stack = write(tmp_path / "stack.json", max_concurrent_requests=4)
     scenario(stack, Step.START, Step.DEPLOY, *map(Stress, ("shed", "disturb_proxies", "drain")), jar=None)
+
+
+@pytest.mark.weekly
+def test_slots_serve_through_the_proxy(subtests, tmp_path):
+    stack = write_stack(
+        AetherWorkload, tmp_path / "stack.json", release=RELEASES[-1], max_concurrent_requests=4
+    )
+    run_steps(subtests, "slot_cluster.py", stack, Step.START, Step.DEPLOY, Step.LOSE_QUORUM, jar=None)
 
 
 @pytest.mark.weekly
