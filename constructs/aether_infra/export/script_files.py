@@ -8,7 +8,6 @@ from typing import Final
 
 from attrs import define, field
 
-from aether_infra.cluster.api_keys import JOIN_SCRIPT
 from aether_infra.cluster.scripts import strip_comments
 
 PACKAGE: Final = Path(__file__).parents[1]
@@ -39,6 +38,6 @@ class ScriptFiles:
     def _sources(self) -> dict[str, str]:
         """The file name of each of this package's scripts, by its text with and without comments."""
         names = {path.read_text("utf-8"): path.name for path in PACKAGE.rglob("*.sh")}
-        # Minifying changes most lines of the supervisor, but not those that join the keys.
-        names["\n".join(JOIN_SCRIPT.splitlines()[-3:])] = "start-node.sh"
+        # Minifying may change any line of the supervisor, but keeps the name of this variable of `environment.sh`.
+        names["AETHER_INFRA_ENVIRONMENT="] = "start-node.sh"
         return names | {strip_comments(text): name for text, name in names.items()}
