@@ -137,6 +137,19 @@ def test_only_the_jars_of_slices_that_have_been_closed_for_a_while_are_removed(s
     assert shell(commands).split() == ["aether-library.jar", "aether-new.jar", "aether-open.jar"]
 
 
+def test_the_open_copy_of_a_slice_is_emptied_when_it_leaves_the_record(shell):
+    commands = """
+        cd "$TMP"; APPLICATIONS=$TMP/saved; mkdir -p saved/g/moved/1
+        for name in old moved foreign; do echo "META-INF/slice/ $name" >aether-$name.jar; done
+        echo classes >aether-library.jar
+        cp aether-old.jar aether-moved.jar aether-library.jar saved/
+        cp aether-moved.jar saved/g/moved/1/moved-1.jar
+        exec 5<aether-old.jar
+        prune_jars '2;now g:app:1 g:moved:1 3 2 - g:moved:1'
+        wc -c <&5; grep -l . aether-*"""
+    assert shell(commands).split() == ["0", "aether-foreign.jar", "aether-library.jar", "aether-moved.jar"]
+
+
 def test_a_part_that_keeps_failing_ends_the_container(shell):
     commands = """
         mkdir "$TMP/parts" "$TMP/health"; log() { echo "$1"; }; pause() { wait; }

@@ -1,13 +1,17 @@
 # Remove what deployments leave in /tmp. Aether writes a copy of a JAR whenever it resolves one (`BuiltinRepository`).
 #
-# Reads: UNUSED_JAR_TIMEOUT jar
-# Sets: nothing
+# Reads: UNUSED_JAR_TIMEOUT jar sha1
+# Sets: jar sha1
 
 list_open_jars() {
     # shellcheck disable=SC2010 # the targets of the links
     ls -l /proc/[0-9]*/fd/ 2>/dev/null | grep -o '/[^ ]*\.jar$'
 }
-# The JAR of a loaded slice is open. That of a library may only be opened when one of its classes is first needed.
+# A library is never unloaded, and may only be opened when one of its classes is first needed.
+is_library() { # JAR
+    ! grep -qE 'META-INF/(slice/|blueprint)' "$1"
+}
+# The JAR of a loaded slice is open.
 remove_unused_jars() {
     [ "$(seconds_since "${cleaned_at:-0}")" -ge "$UNUSED_JAR_TIMEOUT" ] || return
     set -- /tmp/aether-*.jar
@@ -16,8 +20,16 @@ remove_unused_jars() {
     for jar; do
         if has_line "$open_jars" "$jar"; then continue; fi
         case $last_unused_jars in
-        *"$jar"*) if grep -qE 'META-INF/(slice/|blueprint)' "$jar"; then rm -f "$jar"; fi ;;
+        *"$jar"*) is_library "$jar" || rm -f "$jar" ;;
         *) unused_jars="$unused_jars $jar" ;;
         esac
+    done
+}
+# Aether never closes one copy of each version (`RepositoryDependencyLoader`), so only emptying it frees its space.
+remove_copies() { # checksums of the JARs that have left the record, and of those that it has
+    for jar in /tmp/aether-*.jar; do
+        sha1=$(checksum "$jar")
+        [ -n "$sha1" ] && has_line "$1" "$sha1" && ! has_line "$2" "$sha1" || continue
+        is_library "$jar" || { true >"$jar" && rm -f "$jar"; }
     done
 }

@@ -2,8 +2,8 @@
 #
 # `desired.py` describes the record. The directory is a Maven repository from which the node also loads slices.
 #
-# Reads: APPLICATIONS JAR_TIMEOUT RECORD jar others
-# Sets: APPLICATIONS RECORD jar
+# Reads: APPLICATIONS JAR_TIMEOUT RECORD jar others sha1
+# Sets: APPLICATIONS RECORD jar sha1
 
 APPLICATIONS=/data/applications
 RECORD=$APPLICATIONS/desired
@@ -85,9 +85,10 @@ fetch_missing_jars() { # record
 }
 prune_jars() { # record
     kept=$(record_rows "$1" | while read -r _ _ _ _ _ _ stored; do echo "$APPLICATIONS/$(jar_path "$stored")"; done)
-    find "$APPLICATIONS" -name '*.jar' -o -name '*.toml' | while read -r file; do
-        has_line "$kept" "$file" || rm -f "$file"
-    done
+    pruned_checksums=$(find "$APPLICATIONS" -name '*.jar' -o -name '*.toml' | while read -r file; do
+        has_line "$kept" "$file" || { checksum "$file" && rm -f "$file"; }
+    done)
+    remove_copies "$pruned_checksums" "$(for file in $kept; do checksum "$file"; done)"
     find "$APPLICATIONS" -mindepth 1 -depth -type d -exec rmdir {} + 2>/dev/null
 }
 # The cluster's repository has three copies of a JAR, in memory. A restart loses one of them.
