@@ -37,6 +37,8 @@ class Pod:
     has_joined: bool = False
     votes: bool = False
     is_ready: bool = False
+    has_seen_start: bool = False
+    """Whether a node has started within the last minute."""
     faults: set[str] = field(factory=set)
     """Those that end with the pod: `crash`, `lags` (it lacks an application) and `check-fails`."""
 
@@ -63,6 +65,8 @@ class CorePods:
     """Nodes, each with an image that does not run there."""
     slow: str = ""
     """A node whose next pod stays pending."""
+    check: str = "should_be_ready"
+    """The supervisor's command that decides about readiness."""
     losses: list[str] = field(factory=list)
     _records: dict[int, str] = field(factory=dict)
     """The file `rollout` on each volume."""
@@ -74,14 +78,26 @@ class CorePods:
         for pod in self.pods:
             self._run_container(pod)
         connected = [pod for pod in were_live if pod.is_live and pod.name not in self.cut_off]
+        # Of the new processes, only that of the first core node proposes a leader (Aether's `LeaderManager`).
+        keeps_leader = 2 * sum(pod.votes for pod in connected) > len(self.pods)
+        elects_leader = 2 * len(connected) > len(self.pods) and self.pods[0] in connected
+        has_new_process = any(pod.is_live and pod not in were_live for pod in self.pods)
         for pod in self.pods:
-            pod.votes = pod in connected and 2 * len(connected) > len(self.pods)
+            pod.votes = pod in connected and (keeps_leader or elects_leader)
+            pod.has_seen_start = (pod.has_seen_start or has_new_process) and not pod.votes
             pod.has_joined = pod.is_live and (pod.has_joined or pod.votes)
         for pod in self.pods:
             pod.is_ready = pod.is_live and self._should_be_ready(pod)
-            if pod.is_ready:
+            if pod.is_ready and pod.votes:
                 self._records.pop(pod.ordinal, None)
         return before != self.summarize()
+
+    def pass_minute(self) -> bool:
+        """End the readiness of the pods that cannot serve. Returns whether there were any."""
+        passing = [pod for pod in self.pods if pod.is_ready and pod.has_seen_start]
+        for pod in passing:
+            pod.has_seen_start = False
+        return bool(passing)
 
     def replace(self, old: Pod, new: Pod, *, is_accident: bool = False) -> None:
         """Stop a pod. It is a loss if its node votes while another does not, even if a quorum remains."""
@@ -105,7 +121,10 @@ class CorePods:
             pod.has_run = pod.is_live
 
     def _should_be_ready(self, pod: Pod) -> bool:
-        command = f"has_joined={'yes' if pod.has_joined else 'no'}; should_be_ready"
+        command = (
+            f"has_joined={'yes' if pod.has_joined else 'no'} state={'connected' if pod.votes else 'alone'} "
+            f"is_cut_off=no started_peers=$core passing_since={'' if pod.has_seen_start else 0}; {self.check}"
+        )
         if record := self._records.get(pod.ordinal):
             revision, peers = record.split()
             command = (
@@ -118,9 +137,6 @@ class CorePods:
         files = [f"health/{name}" for name in pod.flags]
         if pod.is_ready:
             files.append("health/ready")
-        is_alone = not any("member" in each for each in peers) and not all("live" in each for each in peers)
-        if pod.has_joined or is_alone:
-            files.append("joined")
         return run_supervisor(command, pod.ordinal, peers, " ".join(files))
 
     def _respond(self, pod: Pod, caller: Pod) -> str:
@@ -131,6 +147,6 @@ class CorePods:
         if not pod.is_live:
             return ""
         paths = ["live", *pod.flags]
-        if pod.template.hash == caller.template.hash and (pod.has_joined or pod.is_ready):
+        if pod.template.hash == caller.template.hash:
             paths.append(REVISION)
         return " ".join(paths)

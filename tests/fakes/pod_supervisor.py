@@ -19,19 +19,25 @@ SCRIPTS = (
 )
 REVISION = "own-revision"
 SILENT = "silent"
-REQUEST = """
-request() {
-    url=${2#http://}
+UNNAMED = "unnamed"
+"""A pod whose name does not resolve."""
+NETWORK = """
+timeout() { shift; "$@"; }
+getent() { eval "paths=\\$$2"; [ "$paths" != unnamed ] || return 2; }
+wget() {
+    for url; do :; done
+    url=${url#http://}
     eval "paths=\\$${url%%:*}"
     case " $paths " in
-    *" silent "*) return 124 ;;
+    " silent ") return 124 ;;
+    " unnamed ") echo 'unable to resolve host address' >&2 && return 4 ;;
+    "  ") echo 'failed: Connection refused.' >&2 && return 4 ;;
     *" ${url##*/} "*) return 0 ;;
-    "  ") return 4 ;;
-    *) return 8 ;;
+    *) echo 'ERROR 404: Not Found.' >&2 && return 8 ;;
     esac
 }
 """
-"""The exit codes are those of `timeout`, and of GNU wget for a network failure and for an error response."""
+"""The messages and exit codes are those of `timeout`, `getent` and GNU wget."""
 
 
 @cache
@@ -59,7 +65,7 @@ def run_supervisor(command: str, ordinal: int, peers: tuple[str, ...], files: st
         for name in files.split():
             Path(directory, name).touch()
         done = subprocess.run(
-            ["sh", "-c", source + REQUEST + command],
+            ["sh", "-c", source + NETWORK + command],
             cwd=directory,
             env=environment | hosts,
             capture_output=True,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from pod_supervisor import REVISION, SILENT, run_supervisor
+from pod_supervisor import REVISION, SILENT, UNNAMED, run_supervisor
 from quorum_cases import SIZES, distinct_cases
 
 from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP
@@ -14,12 +14,12 @@ SERVING = "joined health/member health/serving"
 
 
 @pytest.mark.matrix
-@pytest.mark.parametrize("unknown", [SILENT, "live"], ids=["timeout", "no member"])
+@pytest.mark.parametrize("down", ["", "live"], ids=["refused", "no member"])
 @pytest.mark.parametrize("size", SIZES)
-def test_the_shell_passes_the_table_of_cases(size: int, unknown: str) -> None:
+def test_the_shell_passes_the_table_of_cases(size: int, down: str) -> None:
     """The pod that asks is none of the table's nodes, so that each of those can have any state."""
     for case in distinct_cases(size):
-        peers = tuple({UP: MEMBER, DOWN: "", UNKNOWN: unknown}[each] for each in case.states.values())
+        peers = tuple({UP: MEMBER, DOWN: down, UNKNOWN: SILENT}[each] for each in case.states.values())
         assert (run_supervisor(f"may_stop pod{size - 1}", size, peers) is not None) == case.may_stop, case
 
 
@@ -32,7 +32,10 @@ def test_the_shell_passes_the_table_of_cases(size: int, unknown: str) -> None:
         pytest.param("", UPDATED, SERVING, True, id="no working pod is outdated"),
         pytest.param("", MEMBER, f"{SERVING} health/ready", True, id="it was ready before"),
         pytest.param("", "", "joined", True, id="a cluster starts"),
-        pytest.param("", "", "joined health/dns", False, id="it starts without DNS"),
+        pytest.param(UNNAMED, UNNAMED, "joined", True, id="the others are not scheduled"),
+        pytest.param(SILENT, f"live {REVISION}", "joined", False, id="the host of the first pod is lost"),
+        pytest.param(f"live {REVISION}", f"live {REVISION}", "joined", False, id="no update waits for it"),
+        pytest.param(UNNAMED, UNNAMED, "joined health/dns", False, id="it starts without DNS"),
         pytest.param(UPDATED, "", "joined", False, id="it has no applications, and another pod serves"),
         pytest.param(SILENT, SILENT, "joined", False, id="it starts while it is cut off"),
         pytest.param(MEMBER, MEMBER, "health/member health/ready", False, id="it lacks an application"),
@@ -40,5 +43,21 @@ def test_the_shell_passes_the_table_of_cases(size: int, unknown: str) -> None:
     ],
 )
 def test_the_readiness_of_the_last_pod(first: str, second: str, files: str, *, is_ready: bool) -> None:
-    command = f"has_joined={'yes' if 'member' in files else 'no'}; should_be_ready"
+    command = f"has_joined={'yes' if 'member' in files else 'no'} state=alone is_cut_off=no; should_be_ready"
     assert (run_supervisor(command, 2, (first, second, "live"), files) is not None) == is_ready
+
+
+def test_a_pod_that_cannot_serve_is_ready_only_for_a_minute_after_a_node_has_started() -> None:
+    command = f"""
+        now() {{ echo "$clock"; }}
+        at() {{ clock=$1; if should_be_ready; then echo "$1"; fi; }}
+        has_joined=yes state=alone is_cut_off=no INTERVAL_SECONDS=10
+        at 100; rm health/*; at 110
+        pod1='live {REVISION}'; at 200; at 259; at 260; at 900"""
+    assert run_supervisor(command, 2, ("", "", "live"), SERVING).split() == ["100", "200", "259"]
+
+
+@pytest.mark.parametrize(("stopped", "is_ready"), [(REVISION, True), ("other", False)])
+def test_only_a_revert_passes_a_pod_that_its_update_may_have_cut_off(stopped: str, *, is_ready: bool) -> None:
+    command = f"echo {stopped} 2 >rollout; state=alone is_cut_off=yes; should_be_ready"
+    assert (run_supervisor(command, 2, ("", "", "live")) is not None) == is_ready

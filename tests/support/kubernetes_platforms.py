@@ -88,6 +88,8 @@ class KubernetesPlatform:
         error = self._run_terraform(config, {**variables, "aether_allow_destructive": accept_outage})
         if not interrupt_at:
             self._wait()
+        if error == TIMED_OUT and not (config.is_broken or interrupt_at or self._has_faults()):
+            assert not self.find_outdated(config), "a working update hangs"
         return error
 
     def fail(self, node: str, fault: str) -> None:
@@ -100,7 +102,7 @@ class KubernetesPlatform:
             case "delete":
                 self._delete(f"kubectl --namespace aether delete pod {node}", is_accident=True)
             case "restart":
-                pod.is_live = pod.has_joined = pod.is_ready = False
+                pod.is_live = pod.has_joined = pod.is_ready = pod.votes = False
                 pod.faults -= {"crash", "lags"}
             case "drift":
                 if all(each.votes for each in self.pods):  # Otherwise the user's own edit would stop a voter.
@@ -139,6 +141,9 @@ class KubernetesPlatform:
     def find_losses(self) -> list[str]:
         return self.kubelets.losses
 
+    def _has_faults(self) -> bool:
+        return bool(self.kubelets.cut_off or self.kubelets.crash_loops or any(pod.faults for pod in self.pods))
+
     def _wait(self) -> None:
         self.kubelets.slow = ""
         self._settle()
@@ -147,7 +152,8 @@ class KubernetesPlatform:
         for _ in range(100):
             has_changed = self.kubelets.run_round()
             self._report()
-            if not (self._run_controller() or has_changed):
+            if not (self._run_controller() or has_changed or self.kubelets.pass_minute()):
+                assert all(pod.votes for pod in self.pods if pod.is_ready), "a pod without a leader gets traffic"
                 return
         raise AssertionError("the pods never settle")
 

@@ -8,6 +8,7 @@ from functools import cache
 from typing import Any
 
 import pytest
+from core_pods import CorePods
 from kubernetes_platforms import SimulatedKubernetes, synthesize
 from quorum_cases import SIZES, all_cases, distinct_cases
 from stateful_set_controller import new_controller, old_controller
@@ -78,6 +79,18 @@ def test_a_broken_update_harms_one_node_until_it_is_reverted(
     assert "revert it first" in platform.apply(Config(version, is_broken=True))
     assert platform.find_voters() == {"aether-node-0", "aether-node-1"}
     assert platform.apply(Config()) == ""
+
+
+@both_controllers
+@pytest.mark.parametrize("fix", [Config(), Config(2)], ids=["revert", "next version"])
+def test_a_fix_converges_although_the_first_pod_has_got_the_broken_update(
+    render: Render, controller: Any, fix: Config
+) -> None:
+    platform = deploy(render, controller=controller)
+    assert platform.apply(Config(1, is_broken=True))
+    platform.fail("aether-node-0", "delete")
+    assert platform.apply(fix) == ""
+    assert platform.find_voters() == set(platform.nodes)
 
 
 @both_controllers
@@ -152,3 +165,15 @@ def test_the_sequences_find_a_mistake_in_the_gate(render: Render, mistake: Any, 
 
     with pytest.raises(AssertionError, match=finding):
         run_sequences(render, 1000, controller=old_controller, synthesize=synthesize_mistake)
+
+
+def test_the_sequences_find_a_pod_that_waits_for_a_leader_and_blocks_the_revert(render: Render) -> None:
+    check = '{ [ "$has_joined" = no ] || [ "$state" = connected ]; } && should_be_ready'
+
+    def run() -> None:
+        for seed in range(1000):
+            platform = deploy(render, controller=old_controller, kubelets=CorePods(check=check))
+            Operator(platform).run(generate_steps(platform, seed, STEPS))
+
+    with pytest.raises(AssertionError, match="a working update hangs"):
+        run()

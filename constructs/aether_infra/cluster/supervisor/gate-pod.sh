@@ -1,43 +1,69 @@
-# Decide whether a core node's pod is ready. Kubernetes stops the next pod as soon as this one is, and from 1.37 it
-# replaces every outdated pod that is not. VMs do not get this file, so check `is_core_pod` first.
+# Decide whether a core node's pod is ready. A ready pod gets traffic, and lets Kubernetes stop the next one. From 1.37,
+# it replaces every outdated pod that is not ready. VMs do not get this file, so check `is_core_pod` first.
 #
-# Reads: SLOT_REVISION core earlier others
-# Sets: nothing
+# Reads: HEALTH_PORT INTERVAL_SECONDS MANAGEMENT_PORT REQUEST_TIMEOUT SLOT_REVISION core earlier has_joined is_cut_off
+#   listed others own_host state
+# Sets: listed
 
-ROLLOUT_FILE=/tmp/rollout # `keep-notes.sh` carries it to the next pod
+ROLLOUT_FILE=/tmp/rollout    # `keep-notes.sh` carries it to the next pod
+PEERS_FILE=/run/aether/peers # the current list
 
-# A voter is stopped while another node is down only if the user has accepted that. Its next pod needs no more peers.
+# Kubernetes updates no pod before the new ones are ready. A container that restarts gets the new list.
+has_old_peer_list() {
+    [ -e "$PEERS_FILE" ] && listed=$(grep -o '[^,]*' "$PEERS_FILE" | wc -l) && [ "$listed" -gt "$core" ]
+}
+
 record_rollout() {
     if [ -e /tmp/health/member ]; then
         { echo "$SLOT_REVISION $(count is_member)" >"$ROLLOUT_FILE"; } 2>/dev/null
     fi
 }
+read_rollout() {
+    [ -s "$ROLLOUT_FILE" ] && read -r stopped_revision stopped_peers <"$ROLLOUT_FILE"
+}
+# A voter is stopped while another node is down only if the user has accepted that. Its next pod needs no more peers.
 is_loss_accepted() {
-    [ -s "$ROLLOUT_FILE" ] && read -r stopped_revision stopped_peers <"$ROLLOUT_FILE" &&
-        [ "$stopped_revision" != "$SLOT_REVISION" ] && [ "$(count is_member)" -ge "$stopped_peers" ]
+    read_rollout && [ "$stopped_revision" != "$SLOT_REVISION" ] && [ "$(count is_member)" -ge "$stopped_peers" ]
 }
-is_silent() { # host
-    times_out is_live "$1"
+has_revision_worked() {
+    read_rollout && [ "$stopped_revision" = "$SLOT_REVISION" ]
 }
-is_stopped() { # host
-    ! is_live "$1" && ! is_silent "$1"
+
+fails_with() { # text in the error of wget, URL
+    feed_watchdog "$REQUEST_TIMEOUT"
+    LC_ALL=C timeout "$REQUEST_TIMEOUT" wget -O /dev/null "http://$2" 2>&1 | grep -q "$1"
 }
-# The rule of `quorum.py`. This node counts as up, and one that is neither a member nor stopped is unknown.
+# The name of a pod that is not scheduled does not exist. Its own name shows that the name server works.
+has_no_address() { # host
+    resolve_host "$1" >/dev/null
+    [ $? = 2 ] && [ ! -e /tmp/health/dns ] && resolve_host "$own_host" >/dev/null
+}
+# See the table of evidence in docs/architecture.md.
+is_down() { # host
+    if fails_with ' 404' "$1:$HEALTH_PORT/member"; then
+        fails_with ' 404' "$1:$HEALTH_PORT/serving"
+    else
+        fails_with refused "$1:$MANAGEMENT_PORT/" || has_no_address "$1"
+    fi
+}
+# The rule of `quorum.py`. This node counts as up.
 may_stop() { # host
-    if is_stopped "$1" || [ "$(count is_stopped)" -gt $((core / 2)) ]; then return; fi
+    if is_down "$1" || [ "$(count is_down)" -gt $((core / 2)) ]; then return; fi
     for host in $others; do
         [ "$host" = "$1" ] || is_member "$host" || return
     done
 }
-may_become_ready() {
-    if [ -e /tmp/health/ready ]; then return; fi
-    touch "/tmp/health/$SLOT_REVISION"
-    [ "$(count is_silent)" -le $((core / 2)) ] || return # a quorum may be running without this node
+# Sets `next_pod` to the one that Kubernetes would replace next, or fails if none can be outdated.
+find_next_pod() {
     next_pod=''
     for host in $earlier; do
         has_flag "$host" "$SLOT_REVISION" || next_pod=$host
     done
-    if [ -n "$next_pod" ] && ! may_stop "$next_pod" && ! is_loss_accepted; then
+    [ -n "$next_pod" ]
+}
+may_become_ready() {
+    if [ -e /tmp/health/ready ]; then return; fi
+    if find_next_pod && ! may_stop "$next_pod" && ! is_loss_accepted; then
         log_once "the update waits until the other core nodes are up. Keep this pod"
         return 1
     fi
@@ -45,5 +71,29 @@ may_become_ready() {
 }
 # A voter that lacks an application leaves the load balancer only if Kubernetes may replace it.
 must_stay_ready() {
-    [ -e /tmp/health/member ] && [ "$(count is_serving)" -lt $((core - 1)) ]
+    [ "$has_joined" = yes ] && [ -e /tmp/health/member ] && [ "$(count is_serving)" -lt $((core - 1)) ]
+}
+
+is_cluster_down() {
+    case $state in alone | leaderless) ;; *) [ -e /tmp/unmanaged ] || return ;; esac
+    [ "$is_cut_off" = no ] || has_revision_worked || return
+    [ "$(count is_member)" = 0 ] && [ "$(count is_down)" -ge $((core / 2)) ]
+}
+# A cluster that is down needs its first pod, which Kubernetes replaces only while all later ones are ready. So each time
+# a node starts, they are ready for a few probes, although they cannot serve. No other pod can either.
+lets_update_pass() {
+    last_started_peers=$started_peers started_peers=$(count is_live)
+    if [ "$started_peers" -gt "${last_started_peers:-0}" ]; then passing_since=''; fi
+    [ -z "$passing_since" ] || [ "$(seconds_since "$passing_since")" -lt $((30 + 3 * INTERVAL_SECONDS)) ] || return
+    is_cluster_down && find_next_pod && is_down "$next_pod" || return
+    passing_since=${passing_since:-$(now)}
+}
+is_pod_ready() {
+    set_flag "/tmp/health/$SLOT_REVISION" true
+    if [ -e /tmp/health/serving ] || must_stay_ready; then
+        passing_since=0 started_peers=$core
+        may_become_ready
+    else
+        lets_update_pass
+    fi
 }

@@ -1,10 +1,9 @@
 # Change the number of core nodes. A node reads two settings only at startup: the peer list, and the cluster size
 # from which it computes the quorum. The list grows before the size, and the size shrinks before the list.
 #
-# Reads: API_TOPOLOGY CORE_MAX core is_core later others position size
-# Sets: is_retiring next_size size
+# Reads: API_TOPOLOGY CORE_MAX core is_core later listed others position size
+# Sets: is_retiring listed next_size size
 
-PEERS_FILE=/run/aether/peers # on Kubernetes: the current list
 target_size=$CORE_MAX is_retiring=no
 if [ "$is_core" = yes ] && [ "$position" -gt "$CORE_MAX" ]; then
     target_size=$core is_retiring=yes # with the smaller size, the retiring nodes alone would be a quorum
@@ -48,12 +47,9 @@ observe_resize_turn() { # field of the topology, its new value. The last node go
     done
     next_size=$2
 }
-# Sets `next_size` if it is this node's turn to restart.
+# Sets `next_size` if it is this node's turn to restart. As for every restart, `withdraw_vote` then protects the quorum.
 observe_resize() {
-    # Kubernetes updates no pod before the new ones are ready. A container that restarts gets the new list.
-    listed=0
-    if [ -e "$PEERS_FILE" ]; then listed=$(grep -o '[^,]*' "$PEERS_FILE" | wc -l); fi
-    if [ "$is_core" = yes ] && [ "$listed" -gt "$core" ]; then
+    if is_core_pod && has_old_peer_list; then
         observe_resize_turn coreCount "$listed"
     elif [ "$size" != "$target_size" ]; then
         observe_resize_turn clusterSize "$target_size"

@@ -36,16 +36,7 @@ is_core_pod() {
     [ -n "$SLOT_REVISION" ]
 }
 should_be_ready() {
-    if [ "$has_joined" = yes ]; then
-        [ -e /tmp/health/serving ] || { is_core_pod && must_stay_ready; } || return
-    else
-        [ -e /tmp/health/serving ] || is_forming_cluster || return
-    fi
-    if is_core_pod; then may_become_ready; fi
-}
-# Kubernetes must go on to the next pod, but a ready pod also gets traffic. So no other one may be serving.
-is_forming_cluster() {
-    [ -e /tmp/joined ] && [ ! -s /tmp/write-repairs ] && [ ! -e /tmp/health/dns ] && [ "$(count is_serving)" = 0 ]
+    if is_core_pod; then is_pod_ready; else [ -e /tmp/health/serving ]; fi
 }
 
 # A leader that has stopped remains ON_DUTY in the cluster state. When it returns, it is assigned work before it has

@@ -36,6 +36,13 @@ def may_stop(node: str, states: str) -> str:
     return f'({states}[{node}] == "{DOWN}" || 2 * {down} >= length({states}) || {others_are_up})'
 
 
+def _is_blocked(pods: str, revision: str) -> str:
+    """Whether the cluster is down, and the controller would wait for its last pod instead of replacing an outdated one."""
+    are_current = f"[for pod in {pods} : pod.revision == {revision} if pod.exists]"
+    is_last_current = f"try(reverse({are_current})[0], false)"
+    return f"(!anytrue({pods}[*].is_ready) && {is_last_current} && !alltrue({are_current}))"
+
+
 class RolloutGate(Construct):
     """Decides whether the core nodes' StatefulSet may roll out its template.
 
@@ -55,7 +62,7 @@ class RolloutGate(Construct):
         is_update = f"anytrue([for pod in {planned} : pod.exists && pod.revision != {stateful_set.revision}])"
         before = self._observe("before", again_if=self._local("is-update", is_update))
         states = self._classify(before)
-        is_rolling = self._decide(states)
+        is_rolling = self._decide(states, is_blocked=_is_blocked(before, stateful_set.revision))
         stateful_set.pause_unless(is_rolling)
         after = self._observe("after", depends_on=[self._stateful_set])
         # The endpoints can lag behind a rollout that Terraform has just waited for, so both readings must agree.
@@ -113,11 +120,11 @@ class RolloutGate(Construct):
             "states", f"{{for index, pod in {pods} : pod.name => ({state}) if anytrue({rest}[*].exists)}}"
         )
 
-    def _decide(self, states: str) -> str:
-        """Return whether every pod that a controller could stop first may stop."""
+    def _decide(self, states: str, *, is_blocked: str) -> str:
+        """Return whether the update can start, and every pod that a controller could stop first may stop."""
         is_first = f'{states}[name] != "{UP}" || index == length({states}) - 1'
         is_safe = f"alltrue([for index, name in keys({states}) : {may_stop('name', states)} if {is_first}])"
-        return self._local("is-rolling", f"{allows_destructive(self)} || {is_safe}")
+        return self._local("is-rolling", f"{allows_destructive(self)} || ({is_safe} && !{is_blocked})")
 
     @property
     def _applied_revision(self) -> str:

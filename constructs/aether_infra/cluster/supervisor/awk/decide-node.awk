@@ -49,7 +49,7 @@ function seconds_until_turn(    turns) {
     return turns * election_timeout - number("leaderless")
 }
 function is_about_to_restart() {
-    if (is("no-dns")) return 0
+    if (is("no-dns") || is("no-first")) return 0
     if (state == "leaderless" && seconds_until_turn() <= number("drain")) return 1
     return number("stuck") >= lag_timeout || number("resize")
 }
@@ -86,8 +86,9 @@ function decide_connected() {
 function decide_isolated() {
     if (has_lasted(isolated_timeout)) return (is("joined") ? "repair" : "restart") " the core nodes run without it"
 }
+# Of the new processes, only that of the first core node proposes a leader (`LeaderManager`).
 function decide_leaderless() {
-    if (seconds_until_turn() > 0 || !is_drained()) return
+    if (is("no-first") || seconds_until_turn() > 0 || !is_drained()) return
     return (is("joined") ? "repair" : "restart") " a quorum of the core nodes runs, but has no leader"
 }
 function decide_repair() {
