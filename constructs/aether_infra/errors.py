@@ -49,7 +49,7 @@ class KeyEdit:
     file: str
     key: str
     """The full path, such as `cloud.protect`."""
-    value: str | int | bool
+    value: str | int | bool | list[str]
 
     def __str__(self) -> str:
         return f"in {self.file}, set {self.key} = {json.dumps(self.value)}"

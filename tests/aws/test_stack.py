@@ -390,3 +390,15 @@ def test_ec2_nodes_wait_for_the_gate_of_the_previous_instance(synthesize: Any) -
     nodes = core_nodes(stack)
     assert len(gates) == len(nodes)
     assert [len(gates & set(nodes[name]["depends_on"])) for name in ("node-2", "node-3")] == [1, 1]
+
+
+def test_a_relocated_node_keeps_its_service_and_may_run_in_any_other_zone(synthesize: Any) -> None:
+    home, away = (
+        synthesize(f"[cloud.aws]\n{line}").resources("ecs_service")
+        for line in ("", 'relocated_nodes = ["node-1"]')
+    )
+    first, *others = sorted(name for name in home if "node-" in name)
+    subnets = [home[name]["network_configuration"]["subnets"][0] for name in others]
+    network = home[first]["network_configuration"] | {"subnets": subnets}
+    assert away == home | {first: home[first] | {"network_configuration": network}}
+    assert away[first]["deployment_maximum_percent"] == 100

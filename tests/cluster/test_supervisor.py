@@ -198,6 +198,10 @@ DECISIONS = {
     "lost an earlier node": ({"connections": 1, "misses_connection": "yes"}, "isolated repair"),
     "election": (NO_LEADER | {"leaderless_seconds": 20, "lost_routes": "yes"}, "leaderless wait serves"),
     "drains after a failed election": (NO_LEADER, "leaderless wait"),
+    "no restart without the first node": (
+        NO_LEADER | {"idle_seconds": 30, "lacks_first": "yes"},
+        "leaderless wait serves",
+    ),
     "failed election": (NO_LEADER | {"idle_seconds": 30}, "leaderless repair"),
     "peers respond, but are not connected": (
         NO_LEADER | {"leaderless_seconds": 0, "has_quorum": "no"},

@@ -89,6 +89,7 @@ def test_the_check_understands_real_wget(flag: str, state: str, health_port: int
     environment = describe_container("node-1") | {
         "CLUSTER_PEERS": "node-1:127.0.0.1:8090,node-2:127.0.0.2:8090",
         "HEALTH_PORT": str(health_port),
+        "MANAGEMENT_PORT": str(health_port),
         "DOCKER": "running",
         "PATH": os.environ["PATH"],
     }

@@ -46,7 +46,7 @@ class Droplet:
             "node_id": node_id,
             "node_ids": NODE_IDS,
             "addresses": ",".join(f"{name}={address}" for name, address in addresses.items()),
-            "readiness": ":1/member",
+            "readiness": ":1/member :1/serving :2",
         }
         (self.directory / "etc/aether/exchange.json").write_text(json.dumps(settings), encoding="utf-8")
         self.exchange = exchange.Exchange(str(self.directory))
@@ -226,11 +226,11 @@ def test_a_protected_droplet_shuts_down_only_when_its_node_may_stop(
     monkeypatch: pytest.MonkeyPatch, droplets: list[Droplet], tags: str | OSError, nodes: str, *, waits: bool
 ) -> None:
     monkeypatch.setattr(exchange, "read_metadata", Mock(side_effect=[tags, tags]))
-    responses = [RESPONSES[each] for each in f"{nodes} votes votes votes".split()]
+    responses = [RESPONSES[each] for each in f"{nodes} votes votes votes".split() for _ in range(3)]
     with patch("urllib.request.urlopen", side_effect=responses) as probe, patch("time.sleep") as pause:
         exchange.leave(exchange.Exchange(str(droplets[0].directory)))
     assert pause.call_count == waits
     if waits:
-        assert [call.args[0] for call in probe.mock_calls] == [
+        assert [call.args[0] for call in probe.mock_calls[::3]] == [
             f"http://{each.address}:1/member" for each in droplets
         ] * 2

@@ -249,3 +249,16 @@ def test_the_verdict_of_deploy_waits_longer_for_the_manager_and_then_fails(
     deployed.create("kubernetes", pods(PENDING_MANAGER), settings=MANAGER)
     with pytest.raises(CommandError, match="the manager is not running"):
         verdict.wait_until_healthy(Target().find())
+
+
+def test_a_first_node_without_a_task_is_offered_another_zone(
+    deployed: Deployment, capsys: pytest.CaptureFixture[str]
+) -> None:
+    tasks = [task("node-2", 2), task("node-3", 3)]
+    deployed.create(
+        "aws", DOWN["aws"][0] | {"aws ecs describe-tasks": {"tasks": tasks}, "aws ssm start-session": None}
+    )
+    assert run(["status"]) == 1
+    error = capsys.readouterr().err
+    assert "node-1 is away" in error
+    assert error.endswith('set cloud.aws.relocated_nodes = ["node-1"]\n  $ aether-infra deploy\n')

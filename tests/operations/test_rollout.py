@@ -142,6 +142,10 @@ class Model:
             raise ApiError("wrong key", 403)
         yield ManagementApi("http://model", value, self.dialect)
 
+    def read_views(self, api: ManagementApi, _: object) -> list[Any]:
+        view = membership.read_membership(api)
+        return [evolve(view, observer=name) for name in view.connected_core]
+
     def fetch(self, path: str) -> Any:
         if path == self.dialect.routes.topology:
             return {"coreNodes": CORE}
@@ -163,6 +167,7 @@ def model(monkeypatch: pytest.MonkeyPatch) -> Model:
         monkeypatch.setattr(module, "open_access", lambda _: nullcontext(found.access()))
     for module in (keys, membership):
         monkeypatch.setattr(module, "open_api", found.open_api)
+    monkeypatch.setattr(membership, "read_views", found.read_views)
     monkeypatch.setattr(rollout, "QUORUM_SECONDS", 0)
     monkeypatch.setattr("aether_infra.remote.polling.POLL_SECONDS", 0)
     monkeypatch.delenv("AETHER_API_KEY", raising=False)

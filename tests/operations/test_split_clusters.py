@@ -182,3 +182,26 @@ def test_an_overloaded_cluster_can_be_restarted(platform: Platform) -> None:
         node.config |= {f"aether-infra.problems.{name}": "overloaded application-port" for name in CORE}
     assert (run(["status"]), run(["restart", "--all"])) == (1, 0)
     assert sorted(platform.restarts) == [*CORE, "worker-a"]
+
+
+def test_a_cluster_that_stays_without_a_leader_is_reported_with_a_remedy(
+    platform: Platform, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for node in platform.nodes.values():
+        node.leader = "none"
+    assert (run(["restart", "node-2"]), platform.restarts) == (1, [])
+    capsys.readouterr()
+    monkeypatch.setattr("aether_infra.operations.membership.ELECTION_SECONDS", 0)
+    assert run(["status"]) == 1
+    follow_remedy(capsys.readouterr().err)
+
+
+def test_while_the_first_node_is_away_only_that_one_restarts(
+    platform: Platform, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("aether_infra.operations.membership.ELECTION_SECONDS", 0)
+    del platform.roles["node-1"]
+    for command in (["status"], ["restart", "node-2"]):
+        assert run(command) == 1
+        assert "restart no other until it is back" in capsys.readouterr().err
+    assert (run(["restart", "node-1"]), run(["status"]), platform.restarts) == (0, 0, ["node-1"])

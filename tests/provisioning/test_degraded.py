@@ -13,7 +13,7 @@ from deployed_cluster import Deployment
 from aether_infra.clouds import load_config
 from aether_infra.cluster.membership import Membership
 from aether_infra.errors import BlockedError
-from aether_infra.provisioning import degraded
+from aether_infra.provisioning import degraded, deploy
 from aether_infra.provisioning.deploy import check_reviews
 from aether_infra.review.changes import Review
 from aether_infra.review.plan import Change, Plan, ResourceChange
@@ -129,3 +129,31 @@ def test_nothing_is_queried_if_the_stack_checks_the_nodes_itself(deployed: Deplo
     deployed.create("aws-ec2")
     assert review(restart("aws_instance", "instance_type")) == ""
     assert deployed.calls() == []
+
+
+def test_the_survivors_of_a_dead_leader_are_not_taken_for_down(
+    deployed: Deployment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    create_vms(deployed, *["RUNNING"] * 3)
+    observe(monkeypatch, 3, [1, 2])
+    core = name_nodes([1, 2, 3])
+    stages = [("node-3", core), ("node-3", core[:2]), ("", core[:2]), ("node-1", core[:2])]
+    views = [[Membership(name, leader, core, listed, 3) for name in core[:2]] for leader, listed in stages]
+    monkeypatch.setattr(degraded, "read_views", Mock(side_effect=views))
+    monkeypatch.setattr("aether_infra.operations.membership.ELECTION_SECONDS", 60)
+    assert review(restart()) == "node-3 is down, and the update would stop node-1"
+
+
+def test_a_node_that_fails_during_the_prompt_blocks_the_apply(
+    deployed: Deployment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    create_vms(deployed, *["RUNNING"] * 3)
+    [section] = load_config("aether.toml").sections.values()
+    stack = Mock(deployed=Mock(resources=[]))
+    target = Mock(section=section, stacks=[stack])
+    deployment = deploy.Deployment(
+        target=target, show=Mock(), confirm=lambda _: observe(monkeypatch, 3, [1, 2])
+    )
+    with pytest.raises(BlockedError):
+        deployment.apply({stack.name: restart()})
+    stack.apply.assert_not_called()

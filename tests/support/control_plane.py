@@ -29,6 +29,8 @@ from kubernetes import client, config
 
 EXECUTABLES = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 START_SECONDS = 300
+LOOPBACK = "127.0.0.1"
+SERVICE_RANGE = "10.96.0.0/16"
 TOKEN = "administrator"  # noqa: S105 - for a server on loopback
 
 
@@ -44,7 +46,7 @@ def check_executables() -> dict[str, str]:
     return {name: location for name, location in found.items() if location}
 
 
-def write_credentials(directory: Path) -> None:
+def write_credentials(directory: Path, address: str = LOOPBACK) -> None:
     """Write the API server's private key, and a self-signed certificate for it."""
     key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
     pem = serialization.Encoding.PEM
@@ -56,22 +58,26 @@ def write_credentials(directory: Path) -> None:
         x509.CertificateBuilder(
             name, name, key.public_key(), x509.random_serial_number(), now - day, now + day
         )
-        .add_extension(x509.SubjectAlternativeName([x509.IPAddress(ip_address("127.0.0.1"))]), critical=False)
+        .add_extension(x509.SubjectAlternativeName([x509.IPAddress(ip_address(address))]), critical=False)
         .sign(key, hashes.SHA256())
     )
     (directory / "server.crt").write_bytes(certificate.public_bytes(pem))
 
 
 @contextmanager
-def control_plane(directory: Path, controllers: Sequence[str] = ()) -> Iterator[Path]:
+def control_plane(
+    directory: Path, controllers: Sequence[str] = (), address: str = LOOPBACK
+) -> Iterator[Path]:
     """Run a control plane without nodes, and yield its kubeconfig file, which has the context `production`.
 
-    If `controllers` names any, only those run, and no scheduler.
+    If `controllers` names any, only those run, and no scheduler. Real hosts need another `address`, in a network
+    namespace without a way out.
     """
     executables = check_executables()
     etcd, peer, api = (reserve_port() for _ in range(3))
-    url = f"https://127.0.0.1:{api}"
-    write_credentials(directory)
+    url = f"https://{address}:{api}"
+    is_local = address == LOOPBACK
+    write_credentials(directory, address)
     server = {"server": url, "certificate-authority": str(directory / "server.crt")}
     (directory / "tokens.csv").write_text(f"{TOKEN},admin,1,system:masters\n", "utf-8")
     kubeconfig = directory / "kubeconfig"
@@ -126,14 +132,15 @@ def control_plane(directory: Path, controllers: Sequence[str] = ()) -> Iterator[
             "kube-apiserver",
             is_server_ready,
             etcd_servers=f"http://127.0.0.1:{etcd}",
-            bind_address="127.0.0.1",
-            advertise_address="127.0.0.1",  # Otherwise it needs a default route.
+            bind_address=address,
+            advertise_address=address,  # Otherwise it needs a default route.
             secure_port=api,
             tls_cert_file="server.crt",
             tls_private_key_file="server.key",
             endpoint_reconciler_type="none",
             # Service addresses are on loopback, so that the API server never connects to another host.
-            service_cluster_ip_range="127.96.0.0/16",
+            service_cluster_ip_range="127.96.0.0/16" if is_local else SERVICE_RANGE,
+            kubelet_preferred_address_types="InternalIP",
             authorization_mode="RBAC",
             token_auth_file="tokens.csv",  # noqa: S106
             service_account_issuer="https://kubernetes.default.svc",
@@ -146,7 +153,8 @@ def control_plane(directory: Path, controllers: Sequence[str] = ()) -> Iterator[
             lambda: core.read_namespaced_service_account("default", "default"),
             **options,
             controllers=",".join(controllers) or "*",
-            node_monitor_grace_period="1h",  # Late heartbeats of fake nodes must not make their pods unready.
+            # Late heartbeats of fake nodes must not make their pods unready.
+            node_monitor_grace_period="1h" if is_local else "50s",
             use_service_account_credentials="true",
             service_account_private_key_file="server.key",
         )

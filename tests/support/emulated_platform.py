@@ -62,11 +62,13 @@ class EmulatedPlatform:
     mirror: str
     url: str
     tag: str = "shop"
+    options: dict[str, Any] = field(factory=dict)
+    """More arguments of the cluster."""
     arguments: tuple[str, ...] = ()
     """More arguments of `terraform apply`."""
     edit: Callable[[dict[str, Any]], None] = lambda _: None
     """Changes the synthesized stack."""
-    _stacks: dict[tuple[str, bool], Path] = field(factory=dict)
+    _stacks: dict[tuple[str, str, bool], Path] = field(factory=dict)
 
     nodes = ("node-1", "node-2", "node-3")
     faults = ("crash", "crash-loop", "cut-off", "check-fails", "drift", "stop")
@@ -105,14 +107,22 @@ class EmulatedPlatform:
         return " ".join(done.stderr.split()) if done.returncode else ""
 
     def _synthesize(self, config: Config) -> Path:
-        key = (self.tag, config.has_override)
+        key = (self.tag, repr(self.options), config.has_override)
         if key not in self._stacks:
             app = App(outdir=mkdtemp(dir=self.directory.parent))
             stack = TerraformStack(app, "team")
             AwsProvider(stack, "aws", region=REGION)
             network = Network(stack, "network", zones=3, nat_gateways=1)
             cluster = FargateCluster if self.compute == "fargate" else Ec2Cluster
-            cluster(stack, "shop", image=Config().image, network=network, max_nodes=3, alarms=False)
+            cluster(
+                stack,
+                "shop",
+                image=Config().image,
+                network=network,
+                max_nodes=3,
+                alarms=False,
+                **self.options,
+            )
             Aspects.of(stack).add(TeamAspect(self.tag, has_override=config.has_override))
             app.synth()
             self._stacks[key] = Path(app.outdir, "stacks/team")

@@ -142,7 +142,9 @@ class KubernetesPlatform:
         return self.kubelets.losses
 
     def _has_faults(self) -> bool:
-        return bool(self.kubelets.cut_off or self.kubelets.crash_loops or any(pod.faults for pod in self.pods))
+        return bool(
+            self.kubelets.cut_off or self.kubelets.crash_loops or any(pod.faults for pod in self.pods)
+        )
 
     def _wait(self) -> None:
         self.kubelets.slow = ""
@@ -153,7 +155,9 @@ class KubernetesPlatform:
             has_changed = self.kubelets.run_round()
             self._report()
             if not (self._run_controller() or has_changed or self.kubelets.pass_minute()):
-                assert all(pod.votes for pod in self.pods if pod.is_ready), "a pod without a leader gets traffic"
+                assert all(pod.votes for pod in self.pods if pod.is_ready), (
+                    "a pod without a leader gets traffic"
+                )
                 return
         raise AssertionError("the pods never settle")
 

@@ -23,6 +23,7 @@ from aether_infra.aws.regions import (
     partition,
     zone_ids,
 )
+from aether_infra.aws.relocation import RELOCATION_WARNING, find_relocation_problems
 from aether_infra.aws.sizes import (
     FARGATE_SIZES,
     MAX_TASK_CPU,
@@ -221,6 +222,10 @@ class AwsConfig(CloudSection):
     execute_command: bool = key(default=False, compute="fargate")
     """Whether to enable ECS Exec. The CLI needs it to tunnel to the nodes and the manager. It also lets you open a
     shell in a task."""
+    relocated_nodes: tuple[str, ...] = key(
+        (), list_of(string(r"node-\d", "a core node", "node-1")), compute="fargate"
+    )
+    """Core nodes that run in any zone but their own, while that one is down. Default: none."""
     data: Literal["ephemeral", "efs"] = key("efs", compute="fargate")
     """Storage for `/data`: EFS, which outlives the task, or the task's ephemeral storage. Without EFS, the deployed
     applications are lost if all core nodes stop."""
@@ -576,6 +581,18 @@ class AwsConfig(CloudSection):
         if self.config.cloud.health.timeout_seconds > MAX_FARGATE_CHECK_SECONDS:
             message = f"must be at most {MAX_FARGATE_CHECK_SECONDS} on Fargate"
             yield Problem("cloud.health.timeout_seconds", message)
+
+    @rule
+    def _check_relocation(self) -> Iterator[Problem]:
+        for message in find_relocation_problems(
+            self.relocated_nodes, core_nodes=self.core_nodes, zones=self.zone_count
+        ):
+            yield self.problem("relocated_nodes", message)
+
+    @warning
+    def _warn_of_relocation(self) -> Iterator[Problem]:
+        if self.relocated_nodes:
+            yield self.problem("relocated_nodes", RELOCATION_WARNING)
 
     @rule
     def _check_task_definition(self) -> Iterator[Problem]:

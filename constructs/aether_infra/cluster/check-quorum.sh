@@ -10,13 +10,16 @@ fi
 
 timeout 90 docker exec --interactive aether sh <<'CONTAINER'
 unset http_proxy
+fetch() { # host and port, path
+    LC_ALL=C timeout 3 wget -O /dev/null "http://$1/$2" 2>&1
+}
 observe() { # host
-    # Supervisors before 0.7.0, and those of an Aether with an unknown API, publish only `serving`.
+    # During an election, before 0.7.0, and for an Aether with an unknown API, a supervisor publishes only `serving`.
     for flag in member serving; do
-        error=$(LC_ALL=C timeout 3 wget -O /dev/null "http://$1:$HEALTH_PORT/$flag" 2>&1) && echo up && return
+        error=$(fetch "$1:$HEALTH_PORT" "$flag") && echo up && return
         case $error in
         *' 404'*) ;;
-        *refused*) if [ "$1" = 127.0.0.1 ]; then echo unknown && return; fi ;; # its VM runs no container
+        *refused*) fetch "$1:$MANAGEMENT_PORT" | grep -q refused || { echo unknown && return; } ;;
         *) echo unknown && return ;;
         esac
     done

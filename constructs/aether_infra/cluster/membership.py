@@ -50,6 +50,16 @@ class Membership:
         return self.size // 2 + 1
 
     @property
+    def has_quorum(self) -> bool:
+        """Whether the observer is connected to enough core nodes."""
+        return len(self.connected_core) >= self.quorum
+
+    @property
+    def has_leader(self) -> bool:
+        """Whether the observer can speak for the cluster. One that is cut off lists nobody, and can name a leader."""
+        return self.has_quorum and self.leader in self.connected
+
+    @property
     def workers(self) -> int:
         """The number of connected workers."""
         return len({*self.connected} - {*self.core})

@@ -32,6 +32,7 @@ STORED_SECRET: Final = "aether-secrets"  # noqa: S105 - a name
 MANAGER: Final = "aether-manager"
 """Name of all objects of the runtime manager."""
 
+ZONE: Final = "topology.kubernetes.io/zone"
 SERVING_LABEL: Final = "aether-infra/serving"
 """Label of the pods that receive requests. Removing it takes a pod out of load balancing."""
 CLIENT_LABEL: Final = "aether-infra/management-client"

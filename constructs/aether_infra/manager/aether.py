@@ -44,6 +44,8 @@ class Health:
     """Nodes whose process is running."""
     listed: frozenset[str] = frozenset()
     """Nodes that a ready core node lists. The lists can be a minute old, so never rely on them alone."""
+    views: Sequence[Membership] = field(default=(), eq=False)
+    """What each ready core node lists."""
     unrecognized: frozenset[str] = frozenset()
     """Core nodes that respond, but with an API that is not in the table of dialects."""
     lifecycle: Mapping[str, str] = field(factory=dict)
@@ -83,6 +85,7 @@ class _Consensus:
     """What the core nodes' statuses say together. `Health` describes the fields."""
 
     ready: tuple[Node, ...]
+    views: Sequence[Membership]
     listed: frozenset[str]
     unrecognized: frozenset[str]
     leader: str
@@ -155,6 +158,7 @@ class AetherClient:
             # A node that responds and is a member of the cluster is alive, even if its health check has moved.
             live=passed | live | (without_liveness & members.listed),
             listed=members.listed,
+            views=members.views,
             unrecognized=not_found | members.unrecognized,
             lifecycle=states,
             idle=_find_idle(states, ready, slices),
@@ -176,6 +180,7 @@ class AetherClient:
         }
         return _Consensus(
             ready=tuple(statuses),
+            views=tuple(filter(None, statuses.values())),
             listed=frozenset(id_ for status in statuses.values() for id_ in _connected_ids(status)),
             unrecognized=frozenset(node.node_id for node in sources if _is_unrecognized(*responses[node])),
             leader=_agreed_leader(statuses.values()),

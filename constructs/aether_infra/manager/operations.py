@@ -18,7 +18,8 @@ from typing import Any, Final, TypeAlias
 from attrs import define, evolve, field, frozen
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP, blocking_nodes
+from aether_infra.cluster.evidence import judge_nodes
+from aether_infra.cluster.quorum import UNKNOWN, blocking_nodes
 from aether_infra.errors import AetherInfraError
 from aether_infra.manager.aether import ACTIVE_STATES, AetherClient, AetherError
 from aether_infra.manager.cloud import CloudError, DnsRecord, Node, NodeProvider, NodeSpec
@@ -263,12 +264,10 @@ class Operations:
         if health.leader not in ready:
             raise RejectedError(f"cannot remove {node.node_id}: the core nodes are electing a leader")
         core = [each.node_id for each in observation.nodes if each.role == "core"]
-        states = dict.fromkeys([node.node_id, *core], UNKNOWN)
+        states = judge_nodes([node.node_id, *core], health.views, ready)
         if len(states) < self._cluster.core_nodes:
             states["the missing core nodes"] = UNKNOWN
-        if node.node_id not in health.listed:
-            states[node.node_id] = DOWN
-        if blocking := blocking_nodes(node.node_id, states | dict.fromkeys(ready, UP)):
+        if blocking := blocking_nodes(node.node_id, states):
             raise RejectedError(
                 f"cannot remove {node.node_id}: first repair or terminate {', '.join(blocking)}"
             )

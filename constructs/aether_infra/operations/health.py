@@ -6,7 +6,7 @@ import shlex
 import time
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from http import HTTPStatus
 from typing import Final, NamedTuple
 
@@ -22,7 +22,7 @@ from aether_infra.operations.capacity import find_capacity_problems
 from aether_infra.operations.causes import DATA_HUNG, Finding, RestartEffect, Severity, group_by_cause
 from aether_infra.operations.connection import NoRouteError, find_key, open_api
 from aether_infra.operations.diagnosis import describe_nodes, explain_nodes, read_logged_problems
-from aether_infra.operations.membership import read_views
+from aether_infra.operations.membership import FIRST_NODE_AWAY, read_views
 from aether_infra.operations.restart_history import parse_restarts
 from aether_infra.plural import count
 from aether_infra.progress import report
@@ -39,6 +39,7 @@ NOT_CONNECTED: Final = "not connected"
 REJOIN_REMEDY: Final = "To bring back the core nodes, with a few minutes of downtime"
 WRITE_REMEDY: Final = "If writes still fail in ten minutes, restart the nodes"
 """Until then, the supervisors may repair the cluster, with less risk: see `repair-writes.sh`."""
+LEADER_REMEDY: Final = "If there is still no leader in ten minutes, restart the nodes"
 VOTER_REMEDY: Final = "If it still votes in two minutes, restart the nodes"
 """A new worker votes until the leader demotes it, and its supervisor stops it if that takes too long."""
 SPACE_REMEDY: Final = "To free the space, restart the nodes"
@@ -152,24 +153,39 @@ def _explain_missing_core_nodes(access: ClusterAccess, health: ClusterHealth) ->
     except AccessError:
         return health
     nodes = explain_nodes(access, [node for node in listed if not (node.ready and node.name in connected)])
-    remedies = _choose_remedies(access, nodes, health.remedies)
+    remedies = _choose_remedies(access, listed, nodes, health.remedies)
     return evolve(health, problems=[*health.problems, *describe_nodes(nodes)], remedies=remedies)
 
 
 def _choose_remedies(
-    access: ClusterAccess, nodes: Iterable[PlatformNode], others: Sequence[Remedy]
+    access: ClusterAccess,
+    listed: Sequence[PlatformNode],
+    explained: Sequence[PlatformNode],
+    others: Sequence[Remedy],
 ) -> Sequence[Remedy]:
-    if not any(node.cannot_start and node.role == "core" for node in nodes):
-        return others
-    # A team deploys its own stack with its own tool.
-    return [access.cluster.remedy(START_REMEDY, "deploy")] if access.cluster.section else []
+    """Prefer the remedies for a core node that is lost or cannot start, because a restart helps neither."""
+    remedies = []
+    # Only their logs have the failure, so their hosts work.
+    crashed = {node.name for node in explained if node.cannot_start} - {
+        node.name for node in listed if node.cannot_start
+    }
+    if down := [
+        node for node in listed if node.role == "core" and not node.ready and node.name not in crashed
+    ]:
+        with suppress(AccessError):
+            remedies += access.nodes.find_remedies(down)
+    cannot_start = any(node.cannot_start and node.role == "core" for node in explained)
+    if cannot_start and access.cluster.section:  # A team deploys its own stack with its own tool.
+        remedies.append(access.cluster.remedy(START_REMEDY, "deploy"))
+    return remedies if remedies or cannot_start else others
 
 
 def _diagnose(access: ClusterAccess, error: AetherInfraError, *, is_down: bool) -> AetherInfraError:
     """Turn a failure to reach the nodes into an error that includes the platform's view of them."""
     lines = [error.message]
     try:
-        nodes = explain_nodes(access, access.nodes.inspect(*ROLES))
+        listed = access.nodes.inspect(*ROLES)
+        nodes = explain_nodes(access, listed)
     except WrongClusterError:
         raise
     except AccessError as other:
@@ -181,7 +197,10 @@ def _diagnose(access: ClusterAccess, error: AetherInfraError, *, is_down: bool) 
     lines += describe_nodes(nodes)
     if is_down or not all(node.ready for node in nodes if node.role == "core"):
         lines += map(str, group_by_cause(read_logged_problems(access)))
-        return UnhealthyError(lines, _choose_remedies(access, nodes, error.remedies))
+        first = min((node for node in nodes if node.role == "core"), default=None)
+        if first and not first.ready and access.cluster.release.restart_policy.is_rolling:
+            lines.append(f"{first.name} is away. {FIRST_NODE_AWAY}")
+        return UnhealthyError(lines, _choose_remedies(access, listed, nodes, error.remedies))
     if capacity := find_capacity_problems(access, sum(node.ready for node in nodes if node.role == "worker")):
         return CapacityError([*capacity, *lines], error.remedies)
     return UnreachableError("\n  ".join(lines), remedies=error.remedies)
@@ -249,7 +268,19 @@ def check_cluster(
         health = _add_problems(health, [f"the check is incomplete: {error.message}"])
     if access and (write_problems or not has_one_leader):  # The supervisors cannot update their keys.
         reported |= read_logged_problems(access)
-    return _add_findings(health, group_by_cause(reported), access, allow_overload=allow_overload)
+    is_leaderless = not any(view.leader for view in views) and nodes.connected_core == list(nodes.core)
+    if is_leaderless and not health.remedies:
+        health = _add_problems(health, [], [_restart_all(access, LEADER_REMEDY)])
+    health = _add_findings(health, group_by_cause(reported), access, allow_overload=allow_overload)
+    return _check_first_node(views, health) if api.dialect.reuses_ids else health
+
+
+def _check_first_node(views: Sequence[Membership], health: ClusterHealth) -> ClusterHealth:
+    """While the first core node is away, withdraw the remedies so far, which all restart others."""
+    first = min(views[0].core, default="")
+    if not first or any(first in view.connected for view in views):
+        return health
+    return evolve(health, problems=[*health.problems, f"{first} is away. {FIRST_NODE_AWAY}"], remedies=[])
 
 
 def _add_problems(

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from attrs import evolve, field, frozen
+from attrs import define, evolve, field, frozen
 
+from aether_infra.cluster.evidence import ELECTION_SECONDS, judge_nodes
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP, blocking_nodes
 from aether_infra.operations.connection import open_api
@@ -21,33 +23,65 @@ from aether_infra.remote.membership import read_membership
 from aether_infra.remote.nodes import MISSING, PlatformNode, add_missing_core_nodes
 from aether_infra.remote.tunnels import LOOPBACK
 
+FIRST_NODE_AWAY: Final = (
+    "Only the first core node can end a loss of the quorum, so restart no other until it is back"
+)
 VIEW_SECONDS: Final = 10
 SAMPLES_PER_NODE: Final = 3
 """A load balancer chooses the node for each request, so it is queried several times. It can still miss a node."""
 
 
-def has_quorum(view: Membership) -> bool:
-    """Whether an observer can speak for the cluster. One that is cut off lists nobody, and can still name a leader."""
-    return len(view.connected_core) >= view.quorum and view.leader in view.connected
+@frozen
+class Observation:
+    """The core nodes according to the platform, and the views of those that have responded."""
+
+    cluster: DeployedCluster
+    nodes: Sequence[PlatformNode]
+    views: Sequence[Membership]
+
+    def judge(self, *, has_lasted: bool = False) -> dict[str, str]:
+        """Return the state of each core node for `blocking_nodes`."""
+        views = [self._use_platform_names(view) for view in self.views]
+        responding = {view.observer for view in views}
+        if not self.cluster.release.restart_policy.is_rolling:  # Their leader responds for every node.
+            responding = {node.name for node in self.nodes}
+        states = judge_nodes((node.name for node in self.nodes), views, responding, has_lasted=has_lasted)
+        for node in self.nodes:
+            if not node.ready and states[node.name] != DOWN:
+                is_stopped = self.cluster.is_on_vms and node.reason != MISSING
+                is_listed = any(node.name in view.connected for view in views if view.has_leader)
+                states[node.name] = DOWN if is_stopped and not is_listed else UNKNOWN
+        return states
+
+    def _use_platform_names(self, view: Membership) -> Membership:
+        slot_of = self.cluster.release.slot_of
+        return evolve(
+            view,
+            observer=slot_of(view.observer),
+            leader=slot_of(view.leader),
+            core=[*map(slot_of, view.core)],
+            connected={*map(slot_of, view.connected)},
+        )
 
 
-def judge_nodes(
-    cluster: DeployedCluster, nodes: Iterable[PlatformNode], views: Sequence[Membership]
-) -> dict[str, str]:
-    """Return the state of each core node for `blocking_nodes`, given the views of the nodes that have responded."""
-    slot_of = cluster.release.slot_of
-    trusted = next(filter(has_quorum, views), None)
-    observers = {slot_of(view.observer) for view in views}
+@define
+class Verdicts:
+    """Judges a series of observations, to tell an election from a cluster that stays without a leader."""
 
-    def judge(node: PlatformNode) -> str:
-        if trusted is None:
-            is_stopped = cluster.is_on_vms and not node.ready and node.reason != MISSING
-            return DOWN if is_stopped or node.name in observers else UNKNOWN
-        if node.name not in map(slot_of, trusted.connected):
-            return DOWN
-        return UP if node.ready else UNKNOWN  # Its peers list a node for a while after it has stopped.
+    _doubts: dict[tuple[str, str], float] = field(factory=dict)
+    """Since when each node has been unknown, with the state that it gets if the evidence lasts."""
+    is_final: bool = False
+    """Whether waiting would prove no more."""
 
-    return {node.name: judge(node) for node in nodes}
+    def judge(self, observation: Observation) -> dict[str, str]:
+        """Return the state of each core node."""
+        now = time.monotonic()
+        states = observation.judge()
+        lasting = observation.judge(has_lasted=True)
+        self._doubts = {each: self._doubts.get(each, now) for each in lasting.items() - states.items()}
+        states |= dict(each for each, since in self._doubts.items() if now - since >= ELECTION_SECONDS)
+        self.is_final = states == lasting
+        return states
 
 
 def read_views(api: ManagementApi, access: ClusterAccess | None) -> list[Membership]:
@@ -76,6 +110,10 @@ def _sample_views(api: ManagementApi, samples: int) -> Iterator[Membership]:
     for _ in range(samples):
         with suppress(ApiError):
             yield read_membership(api)
+
+
+def _describe_outage(view: Membership) -> str:
+    return f"{view.observer} has no quorum" if view.leader in view.connected else "the cluster has no leader"
 
 
 def describe_blockers(names: Iterable[str], states: dict[str, str]) -> str:
@@ -122,16 +160,18 @@ class MembershipProbe:
             membership = self.read()
         except (AccessError, ApiError) as error:
             return CoreStatus(problem=error.message)
+        # This only follows the progress of a restart. `quorum_problem` decides about the next one.
+        states = self._observe([membership]).judge(has_lasted=membership.has_leader)
+        if membership.has_leader:
+            return CoreStatus(states, self.access.cluster.release.slot_of(membership.leader))
+        return CoreStatus(states, problem=_describe_outage(membership))
+
+    def _observe(self, views: Sequence[Membership]) -> Observation:
         cluster = self.access.cluster
         nodes = self.access.nodes.find("core")
         if not cluster.namespace:  # The list of pods already has the missing ones.
             nodes = add_missing_core_nodes(cluster, nodes, ("core",))
-        states = judge_nodes(cluster, nodes, [membership])
-        if has_quorum(membership):
-            return CoreStatus(states, cluster.release.slot_of(membership.leader))
-        if membership.leader in membership.connected:
-            return CoreStatus(states, problem=f"{membership.observer} has no quorum")
-        return CoreStatus(states, problem="the cluster has no leader")
+        return Observation(cluster, nodes, views)
 
     def count_workers(self) -> int:
         """Count the workers that Aether lists; 0 if it does not respond."""
@@ -140,12 +180,20 @@ class MembershipProbe:
         except (AccessError, ApiError):
             return 0
 
-    def quorum_problem(self, without: PlatformNode) -> str:
+    def quorum_problem(self, without: PlatformNode, verdicts: Verdicts) -> str:
         """Report why a core node may not stop."""
-        core = self.read_core()
-        if core.problem:
-            return core.problem
-        states = {without.name: UNKNOWN, **core.states}
+        try:
+            with open_api(self.access, self.key) as api:
+                views = read_views(api, self.access)
+        except (AccessError, ApiError) as error:
+            return error.message
+        states = {without.name: UNKNOWN, **verdicts.judge(self._observe(views))}
+        if not any(view.has_quorum for view in views):  # No node could rejoin on its own.
+            return _describe_outage(views[0])
+        first = min(states)
+        connected = {name for view in views if view.has_quorum for name in view.connected}
+        if without.name in connected and first not in connected:
+            return f"{first} is down. {FIRST_NODE_AWAY}"
         return describe_blockers(blocking_nodes(without.name, states), states)
 
     def missing_core_problem(self) -> str:

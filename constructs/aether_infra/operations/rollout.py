@@ -14,7 +14,7 @@ from aether_infra.cluster.quorum import DOWN
 from aether_infra.errors import CommandError
 from aether_infra.operations.lock import OperationLock, Progress
 from aether_infra.operations.manager import list_workers, open_manager, replace_worker
-from aether_infra.operations.membership import MembershipProbe
+from aether_infra.operations.membership import MembershipProbe, Verdicts
 from aether_infra.operations.reach import BOOT_SECONDS, await_boot
 from aether_infra.progress import report
 from aether_infra.remote.access import ClusterAccess
@@ -164,7 +164,7 @@ class RollingRestart:
             self._force_restart(node)
             return
         try:
-            wait_until(partial(self.probe.quorum_problem, node), QUORUM_SECONDS)
+            wait_until(partial(self.probe.quorum_problem, node, Verdicts()), QUORUM_SECONDS)
         except AccessError as error:
             cluster = self.access.cluster
             remedies = [

@@ -71,7 +71,17 @@ class Deployment:
             lock = None
             if may_change and all(stack.deployed.resources for stack in self.target.stacks):
                 lock = self._lock(held)
+            self._check_nodes_again(plans)
             self._apply_in_order(plans, lock)
+
+    def _check_nodes_again(self, plans: dict[str, Plan]) -> None:
+        """A core node can have failed while the prompt was open, or another command can have restarted one."""
+        stack = self.target.stacks[0]
+        plan = plans[stack.name]
+        if not self.allow_destructive and (findings := tuple(review_degraded(self.target.section, plan))):
+            review = Review(plan, findings)
+            self.show(stack, review)
+            check_reviews(self.target.section, [(stack, review)], allow_destructive=False)
 
     def _lock(self, held: ExitStack) -> OperationLock | None:
         """Take the lock of `restart` and `key` if it is reachable, because a deployment needs no access to nodes."""

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from collections.abc import Sequence
 from datetime import datetime
 from typing import Final, Literal, TypeAlias
 
 from attrs import evolve, field, frozen
 
 from aether_infra.cluster.tags import node_id_of
+from aether_infra.errors import Remedy
 from aether_infra.remote.deployment import DeployedCluster
 
 Role: TypeAlias = Literal["core", "worker", "manager"]
 ROLES: Final[tuple[Role, ...]] = ("core", "manager", "worker")
 MISSING: Final = "it does not exist"
+RECOVERY_PAGE: Final = "aether-infra docs recover"
 
 
 @frozen(order=True)
@@ -61,6 +64,15 @@ class Inventory(ABC):
     @abstractmethod
     def inspect(self, *roles: Role) -> list[PlatformNode]:
         """Query which nodes run, and why the others do not. Missing core nodes are included."""
+
+    def find_remedies(self, down: Sequence[PlatformNode]) -> list[Remedy]:
+        """Return the next step for those core nodes of `inspect` whose host, volume or zone may be lost.
+
+        This default is for VMs.
+        """
+        names = ", ".join(node.name for node in down)
+        purpose = f"Start the VM of {names}. It cannot move to another zone. If it or its disk is lost, read"
+        return [Remedy(purpose, [RECOVERY_PAGE])]
 
     def find_stuck_workers(self) -> list[str]:
         """Describe the workers that fail to start, as opposed to those that are starting. A VM does not reveal that."""

@@ -47,6 +47,8 @@ class Task:
     """The task definition of the service's last completed deployment."""
     reason: str = ""
     """The `rolloutStateReason` of its deployment."""
+    subnets: tuple[str, ...] = ()
+    """Those in which ECS may have placed it."""
     is_replaced: bool = False
     id: str = field(factory=lambda: uuid4().hex)
     created_at: datetime = field(factory=lambda: datetime.now(UTC))
@@ -83,6 +85,7 @@ class Task:
             not self.is_stopped
             and time.monotonic() > self.ready_at
             and not FAULTS.has(self.service.name, "crash", "crash-loop", "zone-outage")
+            and FAULTS.lost_subnet not in self.subnets
         )
 
     @property
@@ -149,6 +152,7 @@ def describe_nodes() -> dict[str, Any]:
         task.service.name: {
             "id": task.id,
             "is_up": task.is_up,
+            "subnets": task.subnets,
             "is_starting": time.monotonic() <= task.ready_at,
             "settings": [
                 task.definition.container_definitions[0]["image"],
@@ -201,7 +205,10 @@ def deploy(ecs: Any, service: Any, reason: str = "") -> None:
             previous = task.definition if task.runs else task.previous
             FAULTS.stop(service.name, find_up_nodes(), has_new_settings=definition is not task.definition)
             task.is_replaced = True
-    TASKS.append(Task(ecs, service, definition, find_failure(ecs, definition), previous, reason))
+    subnets = (service.network_configuration or {}).get("awsvpcConfiguration", {}).get("subnets", ())
+    TASKS.append(
+        Task(ecs, service, definition, find_failure(ecs, definition), previous, reason, tuple(subnets))
+    )
 
 
 def roll_back(ecs: Any) -> None:

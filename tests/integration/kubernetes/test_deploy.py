@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import json
-import os
 import re
-import subprocess
-import sys
 from functools import partial
 from pathlib import Path
 
 import pytest
+from cli_process import run_cli
 from control_plane import TOKEN, connect, wait_until
 from doc_pages import ROOT
-from real_terraform import TIMEOUT_SECONDS, assert_unchanged, terraform
+from real_terraform import assert_unchanged, terraform
 
 from kubernetes import client
 
@@ -23,23 +21,8 @@ pytestmark = [
     pytest.mark.slow,
     pytest.mark.terraform,
     pytest.mark.timeout(1800),
+    pytest.mark.usefixtures("project"),
 ]
-
-
-@pytest.fixture(autouse=True)
-def _project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    # Filling the caches of the bindings again would take longer than a deployment.
-    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-    monkeypatch.setenv("XDG_CACHE_HOME", str(cache))
-    monkeypatch.setenv("JSII_RUNTIME_PACKAGE_CACHE_ROOT", str(cache / "aws/jsii/package-cache"))
-    monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.delenv("TF_CLI_CONFIG_FILE", raising=False)
-    monkeypatch.setenv("TF_CLI_ARGS_init", f"-plugin-dir={os.environ.get('TF_PLUGIN_MIRROR')}")
-    if pinned := os.environ.get("PINNED_TOOLS"):  # a conda environment with the newest Terraform
-        monkeypatch.setenv("PATH", f"{pinned}/bin", prepend=os.pathsep)
-    if directory := os.environ.get("KUBERNETES_BIN"):
-        monkeypatch.setenv("PATH", directory, prepend=os.pathsep)
 
 
 def write_config(kubeconfig: Path, name: str, more: str) -> None:
@@ -53,20 +36,6 @@ def write_config(kubeconfig: Path, name: str, more: str) -> None:
         {more}
     """
     Path("aether.toml").write_text(config, "utf-8")
-
-
-def run_cli(*arguments: str, succeeds: bool = True) -> str:
-    """Run `aether-infra`, check whether it succeeds, and return its output."""
-    done = subprocess.run(
-        [sys.executable, "-m", "aether_infra.cli", *arguments],
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        check=False,
-        timeout=TIMEOUT_SECONDS,
-    )
-    assert (done.returncode == 0) == succeeds, done.stdout[-4000:]
-    return done.stdout
 
 
 def reclaim_policies(core: client.CoreV1Api, namespace: str) -> list[str]:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
+import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+from doc_pages import ROOT, blocks
 from emulated_platform import run_platform
 from real_terraform import assert_repeatable, assert_unchanged, terraform
 from update_sequences import Config, Operator, generate_steps
@@ -85,6 +87,28 @@ def test_the_override_gets_past_a_lost_zone_on_fargate(tmp_path: Path) -> None:
         platform.repair()
         assert platform.apply(Config(1)) == ""
         assert_unchanged(platform.directory)
+
+
+@pytest.mark.weekly
+def test_the_recipe_for_a_lost_zone_moves_only_the_first_node_and_back(tmp_path: Path) -> None:
+    [recipe] = blocks(ROOT / "docs/how-to/recover.md", "toml")
+    with run_platform("fargate", tmp_path) as platform:
+        others = platform.request()["nodes"]
+        home = others.pop("node-1")["subnets"]
+        platform.request(lost_subnet=home[0])
+        assert platform.find_voters() == others.keys()
+
+        platform.options = tomllib.loads(recipe)["cloud"]["aws"]
+        assert platform.apply(Config()) == ""
+        assert len(platform.find_voters()) == 3
+        assert_unchanged(platform.directory)
+
+        platform.request(lost_subnet="")
+        platform.options = {}
+        assert platform.apply(Config()) == ""
+        nodes = platform.request()["nodes"]
+        assert (nodes.pop("node-1")["subnets"], nodes) == (home, others)
+        assert (len(platform.find_voters()), platform.find_losses()) == (3, [])
 
 
 @pytest.mark.weekly

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property, partial
 from typing import Any, Final, Unpack
 
-from cdktf import ITerraformDependable, TerraformResource, TerraformResourceLifecycle, Token
+from cdktf import Annotations, ITerraformDependable, TerraformResource, TerraformResourceLifecycle, Token
 from cdktf_cdktf_provider_aws.appautoscaling_policy import AppautoscalingPolicy
 from cdktf_cdktf_provider_aws.appautoscaling_target import AppautoscalingTarget
 from cdktf_cdktf_provider_aws.data_aws_ecs_cluster import DataAwsEcsCluster
@@ -42,6 +42,7 @@ from aether_infra.aws.constructs.task import (
     runtime_platform,
 )
 from aether_infra.aws.limits import SERVICE_SUBNETS, TASK_CONTAINERS
+from aether_infra.aws.relocation import RELOCATION_WARNING, find_relocation_problems
 from aether_infra.aws.sizes import FARGATE_SIZES, MAX_TASK_MIB, find_memory_problems
 from aether_infra.cluster.cluster import DATA_PATH, USER_ID, spread
 from aether_infra.cluster.sizes import heap_for_memory, least_memory_for_heap, memory_for_heap
@@ -55,6 +56,7 @@ from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.replacement import takeover_settings
 from aether_infra.terraform.roles import assign_role
 from aether_infra.terraform.signature import validated
+from aether_infra.terraform.stack import ClusterStack
 from aether_infra.terraform.strings import encode_json
 
 MAX_GRACE_PERIOD_SECONDS: Final = 2_147_483_647
@@ -88,6 +90,7 @@ class FargateCluster(AwsCluster):
         logs: log group of the nodes; default: a new one with 30 days of retention.
         file_system: file system for the core nodes' data, including deployed applications; default: a new one. With
             False, nodes use ephemeral storage, and the applications are lost if all core nodes stop.
+        relocated_nodes: core nodes, such as `node-1`, that run in any zone but their own, while that one is down.
         shared: other arguments, such as `network` and `core_nodes`: see `AwsCluster` and `ClusterConstruct`.
 
     Attributes:
@@ -122,11 +125,13 @@ class FargateCluster(AwsCluster):
         ecs_cluster: EcsCluster | DataAwsEcsCluster | str | None = None,
         logs: Logs | None = None,
         file_system: FileSystem | bool | None = None,
+        relocated_nodes: Sequence[str] = (),
         **shared: Unpack[AwsArguments],
     ) -> None:
         problems = [
             *_find_size_problems(cpu, memory_mib),
             *_find_conflicts(ecs_cluster, container_insights, file_system),
+            *find_references(relocated_nodes=relocated_nodes),
         ]
         data_network = file_system.network if isinstance(file_system, FileSystem) else None
         super().__init__(
@@ -139,6 +144,7 @@ class FargateCluster(AwsCluster):
             data_network=data_network,
             **shared,
         )
+        self._relocate(relocated_nodes)
         self.cpu_units = cpu
         self._has_memory_argument = bool(memory_mib)
         self.memory_mib = memory_mib or _task_memory_mib(cpu, self.cluster.heap_mib)
@@ -248,6 +254,15 @@ class FargateCluster(AwsCluster):
             **self._takeover,
         }
 
+    def _relocate(self, node_ids: Sequence[str]) -> None:
+        problems = find_relocation_problems(
+            node_ids, core_nodes=self.cluster.core_nodes, zones=len(self.network.zones)
+        )
+        reject(f"relocated_nodes {problem}" for problem in problems)
+        if node_ids and not isinstance(self._stack, ClusterStack):  # The configuration has warned already.
+            Annotations.of(self).add_warning(f"relocated_nodes {RELOCATION_WARNING}")
+        self._relocated_nodes = node_ids
+
     def _add_endpoints(self) -> None:
         self.network.add_endpoints("ecr.api", "ecr.dkr", "logs", "secretsmanager", "ssm")
         if self.execute_command:
@@ -333,8 +348,12 @@ class FargateCluster(AwsCluster):
     def _add_core_nodes(self) -> list[ITerraformDependable]:
         """Add the core nodes' services, and return the rollout gate invocation that waits for the last one."""
         cluster = self.cluster
-        for node_id, subnet_id in spread(cluster.node_ids, self.network.private_subnet_ids).items():
-            self.services[node_id] = self._add_core_node(node_id, subnet_id)
+        subnet_ids = self.network.private_subnet_ids
+        for node_id, own in spread(cluster.node_ids, subnet_ids).items():
+            others = [each for each in subnet_ids if each != own]
+            self.services[node_id] = self._add_core_node(
+                node_id, others if node_id in self._relocated_nodes else [own]
+            )
         dependencies: list[ITerraformDependable] = [*self.execution_role.policies, *self.task_role.policies]
         dependencies += [
             *self.access.listeners,
@@ -350,12 +369,12 @@ class FargateCluster(AwsCluster):
         self.execution_role.retain(until=[last])
         return [last]
 
-    def _add_core_node(self, node_id: str, subnet_id: str) -> EcsService:
+    def _add_core_node(self, node_id: str, subnet_ids: Sequence[str]) -> EcsService:
         scope = Construct(self, node_id)
         service = self._add_service(
             scope,
             node_id,
-            [subnet_id],
+            subnet_ids,
             self.access.core_targets,
             task_definition=self._add_task_definition(scope, node_id).arn,
             launch_type="FARGATE",

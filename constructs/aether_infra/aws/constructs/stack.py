@@ -231,6 +231,7 @@ class AwsStack(InfrastructureStack[AwsConfig]):
             execute_command=aws.execute_command,
             logs=logs,
             file_system=file_system,
+            relocated_nodes=aws.relocated_nodes,
             **self._scaling_arguments(),
             **shared,
         )

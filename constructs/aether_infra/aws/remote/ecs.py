@@ -13,7 +13,14 @@ from aether_infra.aws.remote.cli import AwsCli
 from aether_infra.errors import KeyEdit, Remedy
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import AccessError, ExecutableError
-from aether_infra.remote.nodes import Inventory, NodeRestart, PlatformNode, Role, add_missing_core_nodes
+from aether_infra.remote.nodes import (
+    RECOVERY_PAGE,
+    Inventory,
+    NodeRestart,
+    PlatformNode,
+    Role,
+    add_missing_core_nodes,
+)
 from aether_infra.remote.polling import wait_until
 from aether_infra.remote.restarts import SCRIPT_SECONDS, Restarter, wait_for_replacement
 from aether_infra.remote.teardown import DELETE_SECONDS, ManagerWorkers
@@ -157,6 +164,19 @@ class Tasks(Inventory):
             stopped = {node.name: self.listed[node.target] for node in self._describe("STOPPED")}
             nodes = [node if node.ready else self._explain(node, stopped.get(node.name)) for node in nodes]
         return add_missing_core_nodes(self.aws.cluster, nodes, roles)
+
+    def find_remedies(self, down: Sequence[PlatformNode]) -> list[Remedy]:
+        """Offer another zone to the nodes without a running task. ECS does not say whether their own is down."""
+        cluster = self.aws.cluster
+        running = {arn for arn, task in self.listed.items() if task.last_status == "RUNNING"}
+        names = [node.name for node in down if node.name in self.services and node.target not in running]
+        if not names or 2 * len(names) > cluster.core_nodes:
+            return []
+        purpose = f"ECS replaces a lost task by itself. If the zone of {', '.join(names)} is down"
+        if cluster.section is None:
+            return [Remedy(f"{purpose}, pass relocated_nodes={names} to the cluster. See", [RECOVERY_PAGE])]
+        edit = KeyEdit(cluster.section.config.source, cluster.section.path("relocated_nodes"), names)
+        return [Remedy(f"{purpose}, use another", [edit, cluster.command("deploy")])]
 
     def find_stuck_workers(self) -> list[str]:
         """Report a deployment of the workers' service whose tasks fail to start."""

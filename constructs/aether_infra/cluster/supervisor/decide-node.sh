@@ -1,8 +1,8 @@
 # Pass the watcher's observations to `awk/decide-node.awk`, which makes every decision about traffic and restarts.
 #
-# Reads: INTERVAL_SECONDS JOIN_TIMEOUT START_SECONDS UNKNOWN_API_TIMEOUT can_write earlier has_jars has_joined
-#   has_quorum has_state idle_seconds inactive is_complete is_core is_cut_off is_deaf is_draining is_quorum_lost
-#   is_ready is_split is_stuck is_suspended lacks_link later_count leader leaderless_seconds links live_peers locks
+# Reads: INTERVAL_SECONDS JOIN_TIMEOUT START_SECONDS UNKNOWN_API_TIMEOUT can_write has_jars has_joined has_quorum
+#   has_state idle_seconds inactive is_complete is_core is_cut_off is_deaf is_draining is_quorum_lost is_ready is_split
+#   is_stuck is_suspended lacks_first lacks_link later_count leader leaderless_seconds links live_peers locks
 #   lost_routes next_size restarts runs_all size snapshot state state_seconds stuck_seconds uptime
 # Sets: reason should_serve snapshot
 
@@ -20,11 +20,6 @@ is_overdue() {
     else
         [ "$has_joined" = no ] && [ "$state_seconds" -ge "$JOIN_TIMEOUT" ]
     fi
-}
-lacks_first_node() {
-    # shellcheck disable=SC2086 # only the first host counts
-    set -- $earlier 127.0.0.1
-    [ "$state" = leaderless ] && ! is_live "$1"
 }
 
 add_process_facts() {
@@ -47,7 +42,7 @@ add_cluster_facts() {
     fact size "$size"
     fact later "$later_count"             # core nodes after this one in the peer list
     fact peers "$live_peers"              # other core nodes that respond
-    fact_if no-first lacks_first_node
+    fact no-first "$lacks_first"          # the first one does not
     fact links "$links"                   # those that are connected to it
     fact lacks-link "$lacks_link"         # to a core node that is in the cluster
     fact leader "$leader"

@@ -5,7 +5,8 @@
 #
 # Reads: API_CONFIG API_METRICS DOUBT_TIMEOUT FAST_INTERVAL NODE_ID TIMED_OUT connections core core_peers has_quorum
 #   is_core is_ready leader links live_peers members misses_connection position size strangers
-# Sets: connections has_quorum lacks_link leader led_peers links live_peers members misses_connection strangers
+# Sets: connections has_quorum lacks_first lacks_link leader led_peers links live_peers members misses_connection
+#   strangers
 
 count_core_members() {
     core_ids | grep -cxF -- "$members"
@@ -56,15 +57,17 @@ assume_connections() { # number
 #   connections        those of them that name this node's leader
 #   led_peers          the most that name one and the same leader
 #   unobserved_peers   the core nodes that this node lists, and that cannot be queried
+#   lacks_first        the first core node does not respond
 #   lacks_link         a peer is connected to a core node to which this one is not
 #   misses_connection  this node must restart to reconnect to one of them. It still votes, so all others must too
 observe_peers() {
-    live_peers=0 strangers=0 links=0 connections=0 unobserved_peers=0 misses_connection=no sees_leader=yes
+    live_peers=0 strangers=0 links=0 connections=0 unobserved_peers=0 misses_connection=no sees_leader=yes lacks_first=no
     own_leader=$leader own_members=$members peer_position=0 named_leaders='' linked_members='' witness=''
     for peer in $core_peers; do
         peer_position=$((peer_position + 1)) id=${peer%%:*} host=${peer#*:}
         if [ "$id" = "$NODE_ID" ]; then continue; fi
         if read_status "${host%:*}"; then observe_status "$id"; else observe_without_status "$id" "${host%:*}" $?; fi
+        if [ "$peer_position" = 1 ] && [ "$live_peers" = 0 ]; then lacks_first=yes; fi
     done
     leader=$own_leader members=$own_members
     led_peers=$connections lacks_link=no

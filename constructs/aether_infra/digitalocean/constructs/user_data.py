@@ -87,11 +87,13 @@ def render_user_data(
         addresses: the known core nodes, as `<node id>=<address>`.
         node_id: its node id; None for a worker or the manager.
     """
+    ports = cluster.ports
+    healthy_path = cluster.release.restart_policy.healthy_path
     settings = {
         "node_id": node_id or "",
         "node_ids": cluster.node_ids,
         "addresses": ",".join(addresses),
-        "readiness": f":{cluster.ports.health}{cluster.release.restart_policy.healthy_path}",
+        "readiness": f":{ports.health}{healthy_path} :{ports.health}/serving :{ports.management}",
     }
     units = {"aether-exchange.service": EXCHANGE_UNIT}
     if node_id:

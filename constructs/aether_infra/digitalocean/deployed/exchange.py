@@ -30,7 +30,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import Any
-from urllib.error import HTTPError, URLError
+from urllib.error import HTTPError
 
 from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP, blocking_nodes
 
@@ -60,6 +60,7 @@ class Exchange:
         """Empty on workers and the manager, which only poll."""
         self.node_ids: list[str] = settings["node_ids"]
         self.readiness: str = settings["readiness"]
+        """The ports and paths that show whether a node votes, serves and runs."""
         self.lock = threading.Lock()
         self.hosts, self.keys, self.state_file = (Path(root + path) for path in (HOSTS, KEYS, KNOWN))
         pairs = [pair.split("=") for pair in settings["addresses"].split(",") if pair]
@@ -160,17 +161,23 @@ def client_key(known: dict[str, list[Any]]) -> dict[str, list[Any]]:
     return {"AETHER_CLIENT_KEY": [created, hashlib.sha256(f"client {secret}".encode()).hexdigest()]}
 
 
-def observe(exchange: Exchange, node_id: str) -> str:
-    """Ask a core node's supervisor whether the node votes."""
+def probe(exchange: Exchange, node_id: str, path: str) -> object:
+    """Return the status of a node's response, or the class of the error."""
     try:
-        with urllib.request.urlopen(f"http://{exchange.known[node_id][1]}{exchange.readiness}", timeout=3):
-            return UP
+        with urllib.request.urlopen(f"http://{exchange.known[node_id][1]}{path}", timeout=3):
+            return 200
     except HTTPError as error:
-        return DOWN if error.code == 404 else UNKNOWN  # noqa: PLR2004
-    except URLError as error:  # a running Droplet refuses the connection if it has no container
-        return DOWN if isinstance(error.reason, ConnectionRefusedError) else UNKNOWN
-    except (KeyError, OSError):
-        return UNKNOWN
+        return error.code
+    except (KeyError, OSError) as error:
+        return type(getattr(error, "reason", error))
+
+
+def observe(exchange: Exchange, node_id: str) -> str:
+    """Ask a core node's supervisor whether the node votes. During an election, it only serves."""
+    found = [probe(exchange, node_id, path) for path in exchange.readiness.split()]
+    if 200 in found[:2]:  # noqa: PLR2004
+        return UP
+    return DOWN if found[:2] == [404, 404] or found[2] is ConnectionRefusedError else UNKNOWN
 
 
 def join(exchange: Exchange, droplet_id: int, address: str) -> None:

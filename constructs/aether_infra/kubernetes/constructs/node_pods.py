@@ -11,7 +11,7 @@ from aether_infra.cluster.cluster import DATA_PATH, AetherCluster
 from aether_infra.cluster.tags import Role, node_tags
 from aether_infra.kubernetes.constructs.blocks import merge_blocks
 from aether_infra.kubernetes.constructs.node_secrets import NodeSecrets
-from aether_infra.kubernetes.constructs.placement import ZONE, Placement
+from aether_infra.kubernetes.constructs.placement import Placement
 from aether_infra.kubernetes.constructs.pod import (
     CONTAINER_SECURITY,
     environment_blocks,
@@ -24,6 +24,7 @@ from aether_infra.kubernetes.names import (
     SERVING_LABEL,
     SETTINGS_ANNOTATION,
     STORED_SECRET,
+    ZONE,
     node_labels,
     object_labels,
 )

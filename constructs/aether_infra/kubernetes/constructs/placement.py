@@ -8,8 +8,8 @@ from typing import Any, Final
 from attrs import frozen
 
 from aether_infra.kubernetes.constructs.blocks import find_blocks
+from aether_infra.kubernetes.names import ZONE
 
-ZONE: Final = "topology.kubernetes.io/zone"
 REQUIRED: Final = ("required_during_scheduling_ignored_during_execution",)
 PREFERRED: Final = ("preferred_during_scheduling_ignored_during_execution", "pod_affinity_term")
 

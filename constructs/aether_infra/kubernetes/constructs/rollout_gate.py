@@ -37,7 +37,7 @@ def may_stop(node: str, states: str) -> str:
 
 
 def _is_blocked(pods: str, revision: str) -> str:
-    """Whether the cluster is down, and the controller would wait for its last pod instead of replacing an outdated one."""
+    """Whether the cluster is down, and the controller would wait for its last pod, and replace no outdated one."""
     are_current = f"[for pod in {pods} : pod.revision == {revision} if pod.exists]"
     is_last_current = f"try(reverse({are_current})[0], false)"
     return f"(!anytrue({pods}[*].is_ready) && {is_last_current} && !alltrue({are_current}))"

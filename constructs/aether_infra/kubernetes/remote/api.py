@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import cached_property
@@ -111,6 +112,11 @@ class KubernetesApi:
         if isinstance(self.cluster.section, KubernetesConfig):
             return existing_kubectl(self.cluster.section)
         return KUBECTL.bind(namespace)
+
+    def command(self, *words: str) -> str:
+        """Return a line for the operator's shell. For a managed cluster, it uses the current context."""
+        options = [f"--namespace={self.cluster.namespace}"] if self.managed else self.kubectl.options
+        return shlex.join([KUBECTL.name, *dict.fromkeys(options), *words])
 
     def locate(self) -> str:
         """Describe where kubectl acts, and pin the context, so that `use-context` cannot redirect the command."""

@@ -13,11 +13,13 @@ from typing import Final
 from attrs import field, frozen
 
 from aether_infra.cluster.tags import CLUSTER, ROLE
+from aether_infra.errors import Remedy
 from aether_infra.kubernetes.names import MANAGER, STATEFUL_SET, core_pod_names
 from aether_infra.kubernetes.remote.api import INSTANCE, KubernetesApi, KubernetesObject, Metadata
+from aether_infra.kubernetes.remote.recovery import Recovery
 from aether_infra.progress import report
-from aether_infra.remote.executables import ExecutableError
-from aether_infra.remote.nodes import MISSING, Inventory, NodeRestart, PlatformNode, Role
+from aether_infra.remote.executables import AccessError, ExecutableError
+from aether_infra.remote.nodes import MISSING, RECOVERY_PAGE, Inventory, NodeRestart, PlatformNode, Role
 from aether_infra.remote.polling import wait_until
 from aether_infra.remote.responses import read
 from aether_infra.remote.restarts import JOIN_SECONDS, SCRIPT_SECONDS, Restarter, wait_for_replacement
@@ -99,14 +101,35 @@ class _PodStatus:
 
 
 @frozen
+class _PodSpec:
+    node_name: str = ""
+
+
+@frozen
 class _Pod:
     metadata: Metadata
+    spec: _PodSpec = _PodSpec()
     status: _PodStatus = field(factory=_PodStatus)
 
     def has_role(self, role: Role) -> bool:
         if self.metadata.labels.get("app.kubernetes.io/name") == MANAGER:
             return role == "manager"
         return self.metadata.labels.get(ROLE) == role
+
+    def find_remedy(self, recovery: Recovery) -> Remedy | None:
+        status = self.status
+        # For a host that does not respond, the node controller changes only the condition `Ready`.
+        looks_abandoned = (
+            status.condition("ContainersReady").status == "True" != status.condition("Ready").status
+        )
+        host = self.spec.node_name
+        if host and (
+            remedy := recovery.release_pod(self.metadata.name, host, looks_abandoned=looks_abandoned)
+        ):
+            return remedy
+        if status.phase == "Pending" and not status.has_failed:
+            return recovery.place_pod(self.metadata, status.condition("PodScheduled").message)
+        return None
 
     def list_restarts(self) -> Iterator[tuple[str, NodeRestart]]:
         for container in self.status.container_statuses:
@@ -155,6 +178,24 @@ class Pods(Inventory):
                 return [node if node.target else node.down(events[-1].message) for node in nodes]
         return nodes
 
+    def find_remedies(self, down: Sequence[PlatformNode]) -> list[Remedy]:
+        """Name a lost host, zone or volume. Only a minority can give up its volumes without losing applications."""
+        cluster = self.api.cluster
+        recovery = Recovery(self.api)
+        pods = self.api.find(list[_Pod], "pods", f"{INSTANCE}={cluster.name}")
+        found = {
+            pod.metadata.name: pod for pod in pods if any(node.target == pod.metadata.uid for node in down)
+        }
+        remedies = list(filter(None, (found[name].find_remedy(recovery) for name in sorted(found))))
+        if 2 * len(remedies) > cluster.core_nodes:
+            return [
+                Remedy(
+                    "Most core nodes lack their host or volume. Delete no volume before you read",
+                    [RECOVERY_PAGE],
+                )
+            ]
+        return remedies
+
     def find_stuck_workers(self) -> list[str]:
         """Report each worker pod that fails to start. A rolling update stops at the first one."""
         pods = self.api.find(list[_Pod], "pods", f"{INSTANCE}={self.api.cluster.name},{ROLE}=worker")
@@ -202,6 +243,11 @@ class PodRestarter(Restarter):
 
     def restart_together(self, nodes: Sequence[PlatformNode]) -> None:
         """Delete the pods at once, then wait for the new ones."""
+        down = [node for node in nodes if node.role == "core" and not node.ready]
+        if down and (remedies := self.pods.find_remedies(down)):
+            raise AccessError(
+                "a restart cannot bring back a pod without its host or volume", remedies=remedies
+            )
         before = self.pods.find(*{node.role for node in nodes})
         self.pods.delete(nodes)
         for node in nodes:

@@ -1,0 +1,117 @@
+"""Recognizes a core node whose host, zone or volume is lost. Kubernetes never replaces such a pod by itself.
+
+Source: https://kubernetes.io/docs/tasks/run-application/force-delete-stateful-set-pod/
+"""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from functools import cached_property
+from typing import Final
+
+from attrs import field, frozen
+
+from aether_infra.errors import Remedy
+from aether_infra.kubernetes.names import ZONE
+from aether_infra.kubernetes.remote.api import KubernetesApi, Metadata
+from aether_infra.remote.executables import ExecutableError
+from aether_infra.remote.responses import read
+
+VOLUME_ERROR: Final = re.compile(
+    r"volume node affinity conflict|PersistentVolume's node affinity|no available volume zone|nodeinfo not found"
+    r'|non-existent (?:pv|persistentvolume)|AttachVolume\.Attach failed|MountVolume\.\w+ failed for volume "pvc-'
+)
+"""Messages of the scheduler's volume plugins, the attach controller and the kubelet."""
+FENCE: Final = "first terminate {} in your cloud, because two nodes must never run under one id. Then"
+
+
+@frozen
+class _Message:
+    """A condition or an event."""
+
+    type: str = ""
+    status: str = ""
+    message: str = ""
+
+
+@frozen
+class _HostStatus:
+    conditions: list[_Message] = field(factory=list)
+
+
+@frozen
+class _Host:
+    metadata: Metadata
+    status: _HostStatus = field(factory=_HostStatus)
+
+    @property
+    def zone(self) -> str:
+        return self.metadata.labels.get(ZONE, "")
+
+    @property
+    def is_silent(self) -> bool:
+        return any((each.type, each.status) == ("Ready", "Unknown") for each in self.status.conditions)
+
+
+class Recovery:
+    """Finds the next step for pods that are not ready, from one reading of the hosts."""
+
+    def __init__(self, api: KubernetesApi) -> None:
+        self._api = api
+
+    def release_pod(self, pod: str, host: str, *, looks_abandoned: bool) -> Remedy | None:
+        """The remedy for a pod whose host does not respond. `looks_abandoned` counts if the hosts cannot be read."""
+        silent = [each.metadata.name for each in self._hosts if each.is_silent]
+        if not (host in silent if self._hosts else looks_abandoned):
+            return None
+        delete_pod = self._api.command("delete", "pod", pod, "--force", "--ignore-not-found")
+        for zone, hosts in self._lost_zones.items():
+            if host in hosts and len(hosts) > 1:
+                return self._remove_zone(zone, delete_pod)
+        return Remedy(
+            f"{host}, the host of {pod}, does not respond. If it stays down, {FENCE.format('it')}",
+            [self._api.command("delete", "node", host), delete_pod],
+        )
+
+    def place_pod(self, pod: Metadata, scheduler_message: str) -> Remedy | None:
+        """The remedy for a pending pod that waits for its volume, or for a zone that the spread constraint counts."""
+        if VOLUME_ERROR.search(scheduler_message or self._read_last_warning(pod)):
+            return Remedy(
+                f"{pod.name} cannot get its volume. If that is lost or its zone is down, give it an empty one. "
+                "It copies the applications from the other core nodes",
+                [
+                    self._api.command("delete", "pvc", f"data-{pod.name}", "--wait=false"),
+                    self._api.command("delete", "pod", pod.name),
+                ],
+            )
+        if "topology spread" in scheduler_message and self._lost_zones:
+            return self._remove_zone(min(self._lost_zones))
+        return None
+
+    def _remove_zone(self, zone: str, *further_steps: str) -> Remedy:
+        return Remedy(
+            f"No host of zone {zone} responds. If it stays down, {FENCE.format('them')}",
+            [self._api.command("delete", "node", *self._lost_zones[zone]), *further_steps],
+        )
+
+    def _read_last_warning(self, pod: Metadata) -> str:
+        command = f"get events --field-selector=involvedObject.uid={pod.uid},type=Warning"
+        with suppress(ExecutableError):
+            if events := read(self._api.kubectl, list[_Message], command, at="items"):
+                return events[-1].message
+        return ""
+
+    @cached_property
+    def _hosts(self) -> list[_Host]:
+        """Empty for a role that is limited to the namespace."""
+        with suppress(ExecutableError):
+            return read(self._api.kubectl, list[_Host], "get nodes", at="items")
+        return []
+
+    @cached_property
+    def _lost_zones(self) -> dict[str, list[str]]:
+        """The hosts of each zone in which none responds."""
+        working = {host.zone for host in self._hosts if not host.is_silent}
+        lost = {host.zone for host in self._hosts if host.zone} - working
+        return {zone: [host.metadata.name for host in self._hosts if host.zone == zone] for zone in lost}

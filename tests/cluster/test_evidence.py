@@ -1,0 +1,157 @@
+"""The observers of the core nodes agree with the table of evidence in docs/architecture.md."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from threading import Thread
+from types import SimpleNamespace
+from typing import NamedTuple
+
+import pytest
+from core_nodes import CoreNodes, EcsApi, Node
+from doc_pages import ROOT
+from pod_supervisor import run_supervisor
+from quorum_check import COMMANDS
+from servers import reserve_port
+
+from aether_infra.aws.deployed.rollout_gate import Gate
+from aether_infra.cluster.evidence import judge_nodes
+from aether_infra.cluster.machine import quorum_check_command
+from aether_infra.cluster.membership import Membership
+from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP
+from aether_infra.digitalocean.deployed import exchange
+
+REFUSES, HANGS = -1, 0
+INVALID_NAME = "no..name"
+"""The resolver rejects it without a query."""
+CORE = ("node-1", "node-2", "node-3")
+MEANINGS = {
+    "up": {UP},
+    "down": {DOWN},
+    "nothing": {UNKNOWN},
+    "not up": {DOWN, UNKNOWN},
+    "not down": {UP, UNKNOWN},
+}
+TABLE = dict(
+    re.findall(r"(?m)^\| (.+?) \| \*\*(.+?)\*\* \|", (ROOT / "docs/architecture.md").read_text("utf-8"))
+)
+
+
+class Situation(NamedTuple):
+    """How node-2 responds. Its peers still list it."""
+
+    member: int
+    serving: int
+    management: int
+    leader: str = "node-1"
+    host: str = "127.0.0.1"
+    has_lasted: bool = False
+
+
+SITUATIONS = {
+    "It responds, and a quorum with a leader lists it": Situation(200, 200, 200),
+    "Its management port refuses the connection": Situation(REFUSES, REFUSES, REFUSES),
+    "A request times out": Situation(HANGS, HANGS, HANGS),
+    "DNS fails": Situation(REFUSES, REFUSES, REFUSES, host=INVALID_NAME),
+    "HTTP 401": Situation(401, 401, 401),
+    "HTTP 500": Situation(500, 500, 500),
+    "An election is in progress": Situation(404, 200, 200, leader=""),
+    "It stays without a leader": Situation(404, 404, 200, leader="", has_lasted=True),
+    "It is dead, but its peers name it as their leader": Situation(
+        REFUSES, REFUSES, REFUSES, leader="node-2"
+    ),
+    "Only its health port is dead": Situation(REFUSES, REFUSES, 200),
+}
+
+
+@contextmanager
+def serve(status: int, serving: int) -> Iterator[int]:
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            self.send_response_only(serving if self.path == "/serving" else status)
+            self.end_headers()
+
+    if status == REFUSES:
+        yield reserve_port()
+        return
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server, ExitStack() as running:
+        if status != HANGS:
+            Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+            running.callback(server.shutdown)
+        yield server.server_port
+
+
+def observe_from_vm(host: str, health: int, management: int) -> str:
+    settings = f"CLUSTER_PEERS=node-2:{host}:1 CORE_MAX=3 HEALTH_PORT={health} MANAGEMENT_PORT={management}"
+    real_wget = (
+        'unset -f wget; timeout() { case $2 in wget) command timeout "$@" ;; *) shift; "$@" ;; esac; }'
+    )
+    script = f"{COMMANDS}{real_wget}; DOCKER=running {settings}\n{quorum_check_command()[-1]}"
+    return subprocess.check_output(["sh", "-c", script], env={"PATH": os.environ["PATH"]}, text=True).split()[
+        -1
+    ]
+
+
+def observe_from_supervisor(host: str, health: int, management: int) -> str:
+    """Repairs and resizing only ask `is_member`."""
+    command = f"""
+        unset -f wget timeout getent
+        REQUEST_TIMEOUT=3 HEALTH_PORT={health} MANAGEMENT_PORT={management} own_host={host}
+        if is_member {host}; then printf up; elif is_down {host}; then printf down; else printf unknown; fi"""
+    return run_supervisor.__wrapped__(command, 0, ("live",))
+
+
+def observe_from_droplet(host: str, health: int, management: int) -> str:
+    """Droplets exchange their addresses instead of using DNS."""
+    known = {} if host == INVALID_NAME else {"node-2": [0, host]}
+    paths = f":{health}/member :{health}/serving :{management}"
+    return exchange.observe(SimpleNamespace(known=known, readiness=paths), "node-2")
+
+
+def test_every_row_of_the_table_is_tested() -> None:
+    assert TABLE.keys() == SITUATIONS.keys()
+
+
+@pytest.mark.matrix
+@pytest.mark.parametrize(
+    "row",
+    [pytest.param(row, marks=[pytest.mark.slow] * (HANGS in each[:1])) for row, each in SITUATIONS.items()],
+)
+def test_the_observers_on_the_nodes_agree(row: str) -> None:
+    found = SITUATIONS[row]
+    with (
+        serve(found.member, found.serving) as health,
+        serve(found.management, found.management) as management,
+    ):
+        observers = (observe_from_vm, observe_from_supervisor, observe_from_droplet)
+        [state] = {observe(found.host, health, management) for observe in observers}
+    assert state in MEANINGS[TABLE[row]]
+    assert state == DOWN or TABLE[row] != "not up"
+
+
+@pytest.mark.parametrize("row", SITUATIONS)
+def test_the_cli_and_the_manager(row: str) -> None:
+    found = SITUATIONS[row]
+    responding = [name for name in CORE if name != "node-2" or found.management == 200]
+    views = [Membership(name, found.leader, CORE, CORE, 3) for name in responding]
+    assert judge_nodes(CORE, views, responding, has_lasted=found.has_lasted)["node-2"] in MEANINGS[TABLE[row]]
+
+
+@pytest.mark.parametrize("row", SITUATIONS)
+def test_the_gate_on_fargate(row: str) -> None:
+    """It sees the task, its health check, which fails for a process that cannot join, and the load balancer's check."""
+    found = SITUATIONS[row]
+    cluster = CoreNodes(3, {name: Node("good", 3) for name in CORE})
+    faults = cluster.nodes["node-2"].faults
+    if found.management == REFUSES and found.host != INVALID_NAME:
+        faults.add("crash")
+    if found.serving != 200:
+        faults.add("cut-off" if found.has_lasted else "check-fails")
+    api = EcsApi(cluster)
+    states = Gate({"cluster": "shop", "core_services": [*CORE]}, api, api, cluster, 0).observe()
+    assert states["node-2"] in MEANINGS[TABLE[row]]

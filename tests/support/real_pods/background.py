@@ -1,0 +1,91 @@
+"""What runs beside a test: the provisioner of volumes, and clients."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
+from http.client import HTTPConnection, HTTPException
+from pathlib import Path
+from threading import Event, Thread
+
+import urllib3
+
+from kubernetes import client
+
+PROVISIONER = "example.com/local"
+STORAGE_CLASS = {
+    "metadata": {"name": "local", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
+    "provisioner": PROVISIONER,
+    "volumeBindingMode": "WaitForFirstConsumer",
+}
+
+
+@contextmanager
+def repeating(step: Callable[[], None], seconds: float) -> Iterator[None]:
+    """Call a function in a thread, with pauses."""
+    stop = Event()
+
+    def run() -> None:
+        while not stop.wait(seconds):
+            step()
+
+    thread = Thread(target=run, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join()
+
+
+def provide_local_volumes(core: client.CoreV1Api, directory: Path) -> None:
+    """Give each claim a directory on the host that the scheduler has chosen, and delete released volumes."""
+    with suppress(client.ApiException, urllib3.exceptions.HTTPError):
+        for volume in core.list_persistent_volume().items:
+            if volume.status.phase in {"Released", "Failed"}:
+                core.delete_persistent_volume(volume.metadata.name)
+        for claim in core.list_persistent_volume_claim_for_all_namespaces().items:
+            metadata = claim.metadata
+            host = (metadata.annotations or {}).get("volume.kubernetes.io/selected-node")
+            if not host or claim.spec.volume_name:
+                continue
+            path = directory / host / f"pvc-{metadata.uid}"
+            path.mkdir(exist_ok=True)
+            on_host = {"key": "kubernetes.io/hostname", "operator": "In", "values": [host]}
+            spec = {
+                "accessModes": claim.spec.access_modes,
+                "capacity": claim.spec.resources.requests,
+                "claimRef": {"namespace": metadata.namespace, "name": metadata.name, "uid": metadata.uid},
+                "local": {"path": str(path)},
+                "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [on_host]}]}},
+                "persistentVolumeReclaimPolicy": "Delete",
+                "storageClassName": claim.spec.storage_class_name,
+            }
+            annotations = {"pv.kubernetes.io/provisioned-by": PROVISIONER}
+            core.create_persistent_volume(
+                {"metadata": {"name": path.name, "annotations": annotations}, "spec": spec}
+            )
+
+
+def greet(host: str, key: str) -> int | str:
+    """Call the demo on a new connection, and return the status or the name of the error."""
+    try:
+        with closing(HTTPConnection(host, 8070, timeout=5)) as connection:
+            connection.request("GET", "/hello/you", headers={"X-API-Key": key})
+            return connection.getresponse().status
+    except (HTTPException, OSError) as error:
+        return type(error).__name__
+
+
+@contextmanager
+def traffic(host: str, key: str) -> Iterator[Counter[int | str]]:
+    """Send five requests a second, whether or not earlier ones have ended, and count their results."""
+    results: Counter[int | str] = Counter()
+
+    def send() -> None:
+        Thread(target=lambda: results.update([greet(host, key)]), daemon=True).start()
+
+    with repeating(send, 0.2):
+        yield results
+    print("requests:", dict(results))  # noqa: T201 - for `pytest -s`
