@@ -43,7 +43,8 @@ def test_the_shell_passes_the_table_of_cases(size: int, down: str) -> None:
     ],
 )
 def test_the_readiness_of_the_last_pod(first: str, second: str, files: str, *, is_ready: bool) -> None:
-    command = f"has_joined={'yes' if 'member' in files else 'no'} state=alone is_cut_off=no; should_be_ready"
+    command = f"has_joined={'yes' if 'member' in files else 'no'} state=alone is_cut_off=no; "
+    command += "set_flag health/ready should_be_ready; [ -e health/ready ]"
     assert (run_supervisor(command, 2, (first, second, "live"), files) is not None) == is_ready
 
 

@@ -89,7 +89,7 @@ lets_update_pass() {
     passing_since=${passing_since:-$(now)}
 }
 is_pod_ready() {
-    set_flag "/tmp/health/$SLOT_REVISION" true
+    [ -e "/tmp/health/$SLOT_REVISION" ] || touch "/tmp/health/$SLOT_REVISION"
     if [ -e /tmp/health/serving ] || must_stay_ready; then
         passing_since=0 started_peers=$core
         may_become_ready

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator
 from collections.abc import Set as AbstractSet
 from functools import cache
-from itertools import product
+from itertools import pairwise, product
 from string import ascii_letters, ascii_lowercase
 from typing import Final
 
@@ -24,8 +24,8 @@ AWK_LITERAL: Final = re.compile(r'("(?:\\.|[^"\\])*"|/(?:\\.|[^/\\])+/)')
 """A string or a regular expression. So a program must not divide."""
 AWK_NAME: Final = re.compile(r"\b[a-z]\w*")
 AWK_OPERATOR: Final = re.compile(r" *([-+*%=!<>~&|?:,;{})]+) *")
-SHELL_NAME: Final = re.compile(r"(?<![\w/.])[A-Za-z]+(?:_[A-Za-z]+)+\b")
-"""Only a name with an underscore cannot also be a word of a message, a state or a command."""
+SHELL_NAME: Final = re.compile(r"(?<![\w/.])(?!(?<=-v )\w+=)[A-Za-z]+(?:_[A-Za-z]+)+\b")
+"""Only a name with an underscore cannot also be a word of a message, a state or a command. Those of awk stay."""
 SHELL_PLAIN_VARIABLE: Final = re.compile(r"\$\{?([a-z]{3,})\b")
 SHELL_VARIABLE_PLACE: Final = re.compile(
     r"\$\(\(.*?\)\)(?! [-+*/] )|\bread -r [\w ]+|\bfor \w+(?: in|; do)\b"
@@ -38,6 +38,11 @@ SHELL_CONSTANT: Final = re.compile(r"^([A-Z]+_[A-Z_]+)=([\w/.%-]+)\n", re.MULTIL
 SHELL_CONSTANT_USE: Final = re.compile(r'(?<= )"\$[A-Z_]+"|\$?\b[A-Z_]+\b')
 SHELL_SHORT_WORD: Final = re.compile(r"\b[a-z]{2}\b|(?<=\$)[a-z]\b")
 """A keyword, command or variable that a short name could hide."""
+SHELL_QUOTING: Final = re.compile(r"""\\.|[()"]|'[^']*'""", re.DOTALL)
+"""What matters outside double quotes in order to find text."""
+SHELL_EXPANSION: Final = re.compile(r'\\.|"|\$\(|\$\{?#?\w*', re.DOTALL)
+"""What interrupts the text in double quotes."""
+HIDDEN_TEXT: Final = "\0"
 SHELL_LAYOUT: Final = (
     (r"; (then|else|do)\s", r"\n\1\n"),
     (r"; (elif|fi|done)\b", r"\n\1"),
@@ -73,8 +78,9 @@ def minify_awk(program: str, variables: Collection[str]) -> str:
 def minify_shell(script: str, environment: frozenset[str]) -> str:
     """Shorten a script without comments. The names of the `environment`, and those that start with `AETHER_`, are kept.
 
-    The script must not compute a name, and no text in it may contain one or look like shell code.
+    Text in quotes stays as it is, so the script must not compute a name, or pass one to `eval` or `trap` in quotes.
     """
+    script, texts = _hide_texts(script)
     script = _mark_plain_variables(script)
     assignments = Counter(
         name
@@ -85,7 +91,31 @@ def minify_shell(script: str, environment: frozenset[str]) -> str:
     script = _shorten_shell_names(script, {*assignments, *re.findall(r"\$\{?([a-z]\w+)", script)})
     for pattern, replacement in SHELL_LAYOUT:
         script = re.sub(pattern, replacement, script)
-    return script
+    return "".join(code + text for code, text in zip(script.split(HIDDEN_TEXT), [*texts, ""], strict=True))
+
+
+def _hide_texts(script: str) -> tuple[str, list[str]]:
+    """Return the script with `HIDDEN_TEXT` in place of each text in quotes, and those texts."""
+    borders = [0, *(border for start, end in _find_texts(script) if start < end for border in (start, end))]
+    parts = [script[start:end] for start, end in pairwise([*borders, len(script)])]
+    return HIDDEN_TEXT.join(parts[::2]), parts[1::2]
+
+
+def _find_texts(script: str) -> Iterator[tuple[int, int]]:
+    """Yield the start and the end of each text. A `case` within `$(…)` needs both parentheses around its patterns."""
+    nesting = ["("]
+    position = 0
+    while found := (SHELL_EXPANSION if nesting[-1] == '"' else SHELL_QUOTING).search(script, position):
+        mark = found[0]
+        if nesting[-1] == '"':
+            yield position, found.start()
+        if mark.startswith("'"):
+            yield found.start() + 1, found.end() - 1
+        elif mark == nesting[-1] == '"' or (mark == ")" and len(nesting) > 1):
+            nesting.pop()
+        elif mark in {'"', "(", "$("}:
+            nesting.append(mark[-1])
+        position = found.end()
 
 
 def _mark_plain_variables(script: str) -> str:
