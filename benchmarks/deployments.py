@@ -14,7 +14,7 @@ def main() -> None:
     add = parser.add_argument
     add("--few", type=int, default=10, help="deployments before the first row (default: %(default)s)")
     add("--many", type=int, default=100, help="deployments in all (default: %(default)s)")
-    add("--settle-seconds", type=int, default=90, help="wait before each row (default: %(default)s)")
+    add("--settle-seconds", type=int, default=420, help="wait before each row (default: %(default)s)")
     add("--java-options", default="", help="additional options of the nodes, as in --java-options=-Xmx1g")
     options = parser.parse_args()
     if not 0 < options.few < options.many:

@@ -1,6 +1,6 @@
 """Lists the skipped tests that `.ci/permitted-skips.toml` does not permit, and fails if there are any.
 
-The argument is a directory with pytest's JUnit reports.
+The arguments are a directory with pytest's JUnit reports, and the tools that the machine cannot install.
 """
 
 # ruff: noqa: INP001, T201 - a script, not a package
@@ -10,7 +10,7 @@ from __future__ import annotations
 import sys
 import tomllib
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
 from pathlib import Path
 from xml.etree import ElementTree as ET
@@ -25,10 +25,13 @@ def read_skips(report: Path) -> Iterator[tuple[str, str]]:
             yield f"{case.get('classname')}::{case.get('name')}", skip.get("message", "")
 
 
-def main(directory: Path) -> int:
+def main(directory: Path, unavailable: Sequence[str] = ()) -> int:
     """Print the skips that are not permitted, grouped by message, and return the exit code."""
-    groups = tomllib.loads(PERMITTED_FILE.read_text("utf-8"))["skips"]
-    patterns = [pattern for group in groups for pattern in group["messages"]]
+    permitted = tomllib.loads(PERMITTED_FILE.read_text("utf-8"))
+    patterns = [pattern for group in permitted["skips"] for pattern in group["messages"]]
+    for tool in (each.partition("=")[0] for each in unavailable):
+        print(f"This machine lacks {tool}, so the tests that need it may be skipped.")
+        patterns += [f"*{tool}*", *permitted["without"].get(tool, ())]
     unlisted = defaultdict(list)
     for report in sorted(directory.glob("*.xml")):
         for name, message in read_skips(report):
@@ -44,4 +47,4 @@ def main(directory: Path) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(Path(sys.argv[1])))
+    sys.exit(main(Path(sys.argv[1]), sys.argv[2:]))

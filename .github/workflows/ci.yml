@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.12"] # the oldest and the newest supported version
+        python: ["3.11", "3.14"] # the oldest and the newest supported version
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
@@ -33,7 +33,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.12"]
+        python: ["3.11", "3.14"]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:

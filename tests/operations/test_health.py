@@ -256,7 +256,12 @@ def test_a_first_node_without_a_task_is_offered_another_zone(
 ) -> None:
     tasks = [task("node-2", 2), task("node-3", 3)]
     deployed.create(
-        "aws", DOWN["aws"][0] | {"aws ecs describe-tasks": {"tasks": tasks}, "aws ssm start-session": None}
+        "aws",
+        DOWN["aws"][0]
+        | {
+            "aws ecs describe-tasks": {"tasks": tasks},
+            "down": [f"ecs:aether-shop_t{each}_t{each}-1" for each in (2, 3)],
+        },
     )
     assert run(["status"]) == 1
     error = capsys.readouterr().err

@@ -28,10 +28,6 @@ MARKS = [
     pytest.mark.slow,
     pytest.mark.timeout(3600),
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root to create namespaces"),
-    pytest.mark.skipif(
-        bool(NODE_JAR) and "AETHER_SLICE_JAR" not in os.environ,
-        reason="real nodes need a slice in AETHER_SLICE_JAR",
-    ),
 ]
 
 
@@ -51,7 +47,9 @@ def run_steps(
     command = ["sh", "-c", PRIORITIZE, "sh", sys.executable, RUNNERS / runner, stack, *map(str, steps)]
     command += ["--logs", stack.parent]
     if jar:
-        command += ["--limit", "900", "--jar", jar, "--application", os.environ["AETHER_SLICE_JAR"]]
+        command += ["--limit", "900", "--jar", jar]
+        if application := os.environ.get("AETHER_SLICE_JAR"):
+            command += ["--application", application]
     path = stack.with_name("steps.txt")
     with path.open("wb") as file:
         subprocess.run(command, stdout=file, stderr=file, timeout=3500, check=False, start_new_session=True)

@@ -34,3 +34,12 @@ def test_a_permitted_skip_passes(tmp_path: Path) -> None:
     skip = '<skipped type="pytest.skip" message="AETHER_NODE_JAR is not set: no real nodes"/>'
     (tmp_path / "report.xml").write_text(f"<testsuite><testcase>{skip}</testcase></testsuite>", "utf-8")
     assert check_skips.main(tmp_path) == 0
+
+
+def test_a_missing_tool_excuses_only_the_tests_that_need_it(tmp_path: Path) -> None:
+    skips = "".join(
+        f'<skipped message="{each}"/>' for each in ("there is no Chromium on PATH", "needs terraform")
+    )
+    (tmp_path / "report.xml").write_text(f"<testsuite><testcase>{skips}</testcase></testsuite>", "utf-8")
+    assert check_skips.main(tmp_path, ["chromium"]) == 1
+    assert check_skips.main(tmp_path, ["chromium", "terraform=1.15.5"]) == 0

@@ -31,15 +31,14 @@ def judge_nodes(
     own_views = {view.observer: view for view in views}
 
     def judge(name: str) -> str:
-        if led:
-            if not any(name in view.connected for view in led):
-                return DOWN
-            return (
-                UP if name in responding or has_lasted else UNKNOWN
-            )  # A dead node stays listed for a while.
-        if name in own_views:
-            is_electing = own_views[name].has_quorum and not has_lasted
-            return UNKNOWN if is_electing else DOWN
+        own = own_views.get(name)
+        if led and not any(name in view.connected for view in led):
+            return DOWN
+        if own and not own.has_leader:
+            may_vote = own.has_quorum or led
+            return UNKNOWN if may_vote and not has_lasted else DOWN
+        if led:  # A dead node stays listed for a while.
+            return UP if name in responding or has_lasted else UNKNOWN
         witnesses = [view for view in views if view.has_quorum and name not in view.connected]
         return DOWN if witnesses and len(witnesses) >= witnesses[0].quorum else UNKNOWN
 

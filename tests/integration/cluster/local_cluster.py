@@ -40,6 +40,7 @@ sys.path.append(str(Path(__file__).parents[2] / "fakes"))
 import containers
 import stacks
 from clients import Clients
+from probe_slice import build_ping
 
 WORK = Path("/run/cluster")
 PROXY_FILE = Path(__file__).resolve().parents[3] / "tools/node-image/haproxy.cfg"
@@ -407,7 +408,7 @@ class Cluster:
     def deploy(self) -> None:
         """Deploy an application with an instance on each core node."""
         self.apply_blueprint()
-        self.application_path = "/ping"
+        self.application_path = self.options.application_path
         self.wait_until_healthy("an application deployed")
         time.sleep(SAVE_SECONDS / self.options.time_factor)
 
@@ -807,7 +808,7 @@ def main(
     parser.add_argument("--jar", type=Path, help="the JAR of a real node; default: a fake")
     parser.add_argument("--java", type=Path, default=shutil.which("java"), help="default: the one in PATH")
     parser.add_argument(
-        "--application", type=Path, help="a slice JAR that serves GET /ping; default: one for the fake"
+        "--application", type=Path, help="a slice JAR that serves GET /ping; default: a generated one"
     )
     parser.add_argument("--limit", type=float, default=300, help="timeout of each step, in seconds")
     parser.add_argument("--logs", type=Path, required=True, help="directory for the nodes' output")
@@ -820,7 +821,10 @@ def main(
     threading.excepthook = lambda error: (sys.excepthook(*error[:3]), os._exit(1))
     options.logs.mkdir(exist_ok=True)
     options.failures = []
-    if not options.application:
+    options.application_path = os.environ.get("AETHER_SLICE_PATH", "/ping")
+    if options.jar and not options.application:
+        options.application, options.application_path = build_ping(options.logs), "/ping/you"
+    elif not options.application:
         options.application = options.logs / "hello.jar"
         with zipfile.ZipFile(options.application, "w") as jar:
             jar.writestr("META-INF/MANIFEST.MF", "Slice-Artifact: org.example:hello:1.0.0\n")

@@ -60,6 +60,20 @@ def build_probe(name: str, directory: Path, java: Path, node_jar: Path) -> list[
     return [target, DEMO / "blueprint.toml"]
 
 
+def build_ping(directory: Path) -> Path:
+    """Write a second application, which serves `GET /ping/NAME` and declares a later SDK than the demo's."""
+    target = directory / "ping.jar"
+    with zipfile.ZipFile(DEMO / "demo-hello-1.0.0.jar") as demo, zipfile.ZipFile(target, "w") as jar:
+        for path in demo.namelist():
+            content = demo.read(path).replace(b"demo", b"ping")  # The same length keeps a class valid.
+            if path.endswith("Routes.class"):
+                content = replace_constant(content, "/hello/", "/ping/")
+            elif path.startswith("META-INF/"):
+                content = content.replace(b"/hello/", b"/ping/").replace(b"^0.25.0", b"^1.0.0-alpha")
+            jar.writestr(path.replace("demo", "ping"), content)
+    return target
+
+
 def replace_constant(class_file: bytes, old: str, new: str) -> bytes:
     """Replace a string in the constant pool of a class, which stores it after a tag and its length."""
     before, after = (b"\1" + len(text).to_bytes(2) + text.encode() for text in (old, new))

@@ -65,7 +65,7 @@ class RealCluster(Cluster):
         blueprint.write_text(f'id = "org.example:app:1.0.0"\n{slices}', encoding="utf-8")
         deploy_with_cli(self.nodes[0], [self.options.application, blueprint])
         assert "conflicts with loaded version" in self.nodes[0].log.read_text(encoding="utf-8")
-        self.application_path = "/ping"
+        self.application_path = self.options.application_path
         self.wait_until_healthy("a slice of another SDK deployed")
         self.wait_for_status()
         self.restart()

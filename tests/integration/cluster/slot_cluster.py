@@ -22,8 +22,6 @@ import local_cluster
 import stacks
 from local_cluster import OPERATOR_KEY, Node, containers, read_artifact, read_definitions
 
-PATH = os.environ.get("AETHER_SLICE_PATH", "/ping")
-
 
 def health(node: Node, path: str) -> bool:
     """Whether a flag on the health port is set."""
@@ -49,7 +47,7 @@ class SlotCluster(local_cluster.Cluster):
         """Whether a node gets requests, and serves the deployed version."""
         if not self.artifact:
             return health(node, "/serving")
-        status, content = node.get(PATH, port=node.application_port)
+        status, content = node.get(self.options.application_path, port=node.application_port)
         is_current = self.options.jar or content == {"slices": [self.artifact]}
         return health(node, "/serving") and status == HTTPStatus.OK and bool(is_current)
 

@@ -1,8 +1,6 @@
 """Clusters with fixed node ids survive failures and updates. The nodes are fakes, unless you name a real JAR:
 
-AETHER_NODE_JAR=aether-node.jar AETHER_SLICE_JAR=slice.jar pytest -m slow -k test_running_clusters
-
-The slice must serve `GET /ping`, as the echo slice in Aether's own tests does.
+AETHER_NODE_JAR=aether-node.jar pytest -m slow -k test_running_clusters
 """
 
 from __future__ import annotations
