@@ -77,8 +77,8 @@ SLOT_SCRIPTS: Final = (
 """The supervisor for releases in which every process needs a new id."""
 PROXY_SCRIPT: Final = "run-proxy.sh"
 """The script that only a cluster with `max_concurrent_requests` needs."""
-PROXY_LINE: Final = re.compile(r"^.* # with the proxy\n", re.MULTILINE)
-"""A line of another script that needs `PROXY_SCRIPT`. On Droplets, even an unused line takes room from the settings."""
+LINE_MARKS: Final = {POD_SCRIPT: "# on Kubernetes", PROXY_SCRIPT: "# with the proxy"}
+"""The end of each line that needs an optional script. On Droplets, even an unused line takes room from the settings."""
 AWK_COMMAND: Final = re.compile(r"\bawk(?P<variables>(?: -v .*?)?)(?P<files>(?: -f [\w-]+\.awk)+)")
 """How a script runs files of the directory `awk` as one program."""
 
@@ -92,8 +92,8 @@ def add_proxy_script(names: tuple[str, ...]) -> tuple[str, ...]:
 def join_scripts(names: tuple[str, ...], dialect: Dialect = ALPHA) -> str:
     """Concatenate scripts into one program, keeping the comments of the shell code."""
     source = "\n".join(read_script(name, __name__) for name in names)
-    if PROXY_SCRIPT not in names:
-        source = PROXY_LINE.sub("", source)
+    unused = tuple(f" {mark}" for name, mark in LINE_MARKS.items() if name not in names)
+    source = "\n".join(line for line in source.split("\n") if not line.endswith(unused))
     environment = read_script("environment.sh", __name__)  # before any other variable is assigned
     program = "\n".join([JOIN_SCRIPT, environment, render_shell(source, dialect), source])
     return AWK_COMMAND.sub(_inline_awk_files, program)

@@ -38,6 +38,9 @@ $1
 END
     return 1
 }
+is_quorum() { # number of core nodes, size of the cluster
+    [ "$1" -gt $(($2 / 2)) ]
+}
 fails() { # command
     ! "$@"
 }

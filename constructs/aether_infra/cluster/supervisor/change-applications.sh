@@ -15,7 +15,7 @@ mark_applied() { # record
 }
 
 apply_blueprint() { # id; standard input has `SLICE INSTANCES`
-    awk -v id="$1" -v is_pinned="$API_DROPS_ROUTES" -f blueprint-toml.awk >/tmp/blueprint.toml
+    awk -v id="$1" -v pinned="$API_DROPS_ROUTES" -f blueprint-toml.awk >/tmp/blueprint.toml
     admin_request "$API_APPLY_BLUEPRINT" --header 'Content-Type: application/toml' --post-file /tmp/blueprint.toml >/dev/null
 }
 delete_blueprint() { # id

@@ -8,16 +8,20 @@
 # A worker never reconnects to a core node that has restarted. Those may have no leader until the worker restarts too:
 # see `repair-writes.sh`.
 is_stranded_worker() {
-    [ "$is_core" = no ] && [ "$has_joined" = yes ] && is_majority "$live_peers" && ! is_majority $((live_peers - strangers))
+    [ "$is_core" = no ] && [ "$has_joined" = yes ] && are_enough_peers "$live_peers" && ! are_enough_peers $((live_peers - strangers))
 }
-is_majority() { # number of other core nodes; a core node also counts itself
-    if [ "$is_core" = yes ]; then [ "$1" -ge $((size / 2)) ]; else [ "$1" -gt $((size / 2)) ]; fi
+are_enough_peers() { # number of other core nodes; a core node also counts itself
+    if [ "$is_core" = yes ]; then is_quorum $(($1 + 1)) "$size"; else is_quorum "$1" "$size"; fi
 }
 has_majority_leader() {
-    [ "$leader" != none ] && is_majority "$connections"
+    [ "$leader" != none ] && are_enough_peers "$connections"
 }
 is_voting_member() {
     [ "$api" = supported ] && [ "$is_ready" = yes ] && has_majority_leader
+}
+# A new cluster often elects its first leader only when all core nodes run.
+can_elect() {
+    if [ "$has_joined" = no ]; then [ "$live_peers" -ge $((size - 1)) ]; else are_enough_peers "$live_peers"; fi
 }
 # Prints the node's state. A new worker has one more: see `admit-worker.sh`.
 #
@@ -29,9 +33,6 @@ is_voting_member() {
 #   leaderless   enough core nodes run for an election, but there is no leader
 #   alone        too few core nodes run
 classify_node() {
-    needed_peers=$((size / 2))
-    # A new cluster often elects its first leader only when all core nodes run.
-    if [ "$has_joined" = no ]; then needed_peers=$((size - 1)); fi
     if [ "$is_alive" = no ]; then
         echo dead
     elif [ "$api" = unknown ]; then
@@ -40,9 +41,9 @@ classify_node() {
         echo busy
     elif has_majority_leader && [ "$misses_connection" = no ]; then
         echo connected
-    elif [ "$led_peers" -gt $((size / 2)) ] || is_stranded_worker; then
+    elif is_quorum "$led_peers" "$size" || is_stranded_worker; then
         echo isolated
-    elif [ "$is_core" = yes ] && [ "$live_peers" -ge "$needed_peers" ]; then
+    elif [ "$is_core" = yes ] && can_elect; then
         echo leaderless
     else
         echo alone

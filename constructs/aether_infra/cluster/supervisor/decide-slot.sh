@@ -6,14 +6,14 @@
 
 decide_waiting() { # seconds since an id has changed; prints start, degraded or wait
     if [ "$is_core" = no ]; then
-        if [ "$running" -gt $((total / 2)) ]; then echo start; else echo wait; fi
+        if is_quorum "$running" "$total"; then echo start; else echo wait; fi
     elif [ "$is_retiring" = yes ]; then
         echo wait
     elif [ "$offered" = "$ids" ] || [ "$same" = "$total" ]; then
         echo start
     elif [ "$waiting" = "$total" ] && [ "$1" -ge "$SLOT_MIXED_SECONDS" ]; then
         echo start
-    elif [ "$same_running" -gt $((total / 2)) ]; then
+    elif is_quorum "$same_running" "$total"; then
         echo degraded
     else
         echo wait
@@ -27,9 +27,9 @@ must_form_again() {
 decide_running() { # seconds since it was last healthy; prints why the process must stop
     if must_form_again; then
         echo "a rollout has replaced another core node"
-    elif [ "$gone" -gt $((total / 2)) ]; then
+    elif is_quorum "$gone" "$total"; then
         echo "the cluster has lost its quorum"
-    elif [ "$is_core" = yes ] && [ "$slot_state" = starting ] && [ "$gone" -gt 0 ] && [ "$running" -le $((total / 2)) ]; then
+    elif [ "$is_core" = yes ] && [ "$slot_state" = starting ] && [ "$gone" -gt 0 ] && ! is_quorum "$running" "$total"; then
         echo "another core node stopped before the cluster had formed"
     elif [ "$1" -ge "$SLOT_UNHEALTHY_SECONDS" ] && [ "$api" != unknown ]; then
         echo "it has not been healthy for $1 seconds"

@@ -4,7 +4,8 @@
 # /tmp/saved           has a copy of the saved record, for the parts that must not touch /data
 # /tmp/addresses       has a line `HOST ADDRESS` for each core node, which `get` uses while DNS fails
 #
-# Reads: APPLICATION_TIMEOUT DISK_TIMEOUT METRICS_FILE_INTERVAL NODE_SETTINGS core_peers is_core java others own_host
+# Reads: APPLICATION_TIMEOUT DISK_TIMEOUT METRICS_FILE_INTERVAL NODE_SETTINGS TIMED_OUT core_peers is_core java others
+#   own_host
 # Sets: KNOWN_PROBLEMS record_copy
 
 KNOWN_PROBLEMS='overloaded application-port management-port dns data-hung tmp-full supervisor not-serving heap'
@@ -24,7 +25,9 @@ is_working() {
 }
 # Slices run on the event loops of that port.
 is_application_port_blocked() {
-    [ -e /tmp/joined-once ] && times_out query_application_port
+    [ -e /tmp/joined-once ] || return
+    query_application_port
+    [ $? -ge "$TIMED_OUT" ]
 }
 is_tmp_full() { # it has no room for a JAR
     tmp_blocks=$(stat -f -c '%a %S' /tmp/ 2>/dev/null) && [ $((${tmp_blocks% *} * ${tmp_blocks#* })) -lt 1048576 ]

@@ -1,8 +1,8 @@
 # Decide whether a core node's pod is ready. A ready pod gets traffic, and lets Kubernetes stop the next one. From 1.37,
-# it replaces every outdated pod that is not ready. VMs do not get this file, so check `is_core_pod` first.
+# it replaces every outdated pod that is not ready. VMs do not get this file: see `LINE_MARKS`.
 #
-# Reads: HEALTH_PORT INTERVAL_SECONDS MANAGEMENT_PORT REQUEST_TIMEOUT SLOT_REVISION core earlier has_joined is_cut_off
-#   listed others own_host state
+# Reads: HEALTH_PORT INTERVAL_SECONDS MANAGEMENT_PORT REQUEST_TIMEOUT SLOT_REVISION core earlier has_joined is_core
+#   is_cut_off listed others own_host state
 # Sets: listed
 
 ROLLOUT_FILE=/tmp/rollout    # `keep-notes.sh` carries it to the next pod
@@ -10,7 +10,9 @@ PEERS_FILE=/run/aether/peers # the current list
 
 # Kubernetes updates no pod before the new ones are ready. A container that restarts gets the new list.
 has_old_peer_list() {
-    [ -e "$PEERS_FILE" ] && listed=$(grep -o '[^,]*' "$PEERS_FILE" | wc -l) && [ "$listed" -gt "$core" ]
+    [ "$is_core" = yes ] && [ -e "$PEERS_FILE" ] || return
+    listed=$(grep -o '[^,]*' "$PEERS_FILE" | wc -l)
+    [ "$listed" -gt "$core" ]
 }
 
 record_rollout() {
@@ -48,7 +50,7 @@ is_down() { # host
 }
 # The rule of `quorum.py`. This node counts as up.
 may_stop() { # host
-    if is_down "$1" || [ "$(count is_down)" -gt $((core / 2)) ]; then return; fi
+    if is_down "$1" || is_quorum "$(count is_down)" "$core"; then return; fi
     for host in $others; do
         [ "$host" = "$1" ] || is_member "$host" || return
     done
@@ -77,7 +79,7 @@ must_stay_ready() {
 is_cluster_down() {
     case $state in alone | leaderless) ;; *) [ -e /tmp/unmanaged ] || return ;; esac
     [ "$is_cut_off" = no ] || has_revision_worked || return
-    [ "$(count is_member)" = 0 ] && [ "$(count is_down)" -ge $((core / 2)) ]
+    [ "$(count is_member)" = 0 ] && is_quorum $(($(count is_down) + 1)) "$core"
 }
 # A cluster that is down needs its first pod, which Kubernetes replaces only while all later ones are ready. So each time
 # a node starts, they are ready for a few probes, although they cannot serve. No other pod can either.
@@ -96,4 +98,10 @@ is_pod_ready() {
     else
         lets_update_pass
     fi
+}
+is_core_pod() {
+    [ -n "$SLOT_REVISION" ]
+}
+should_be_ready() {
+    if is_core_pod; then is_pod_ready; else [ -e /tmp/health/serving ]; fi
 }

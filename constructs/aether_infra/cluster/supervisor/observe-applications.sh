@@ -12,7 +12,7 @@ observe_slices() {
         case $slices in *'"LOAD'* | *'"ACTIVAT'*) events=$(get 127.0.0.1 "$API_EVENTS") || events='' ;; esac
     fi
     { printf '%s\n' "${API_LOADED_SLICES:+$overrides}" && printf %s "$slices$events" | json_rows; } |
-        awk -v node="$NODE_ID" -v has_minimum="$API_DROPS_ROUTES" -f slice-facts.awk
+        awk -v node="$NODE_ID" -v minimums="$API_DROPS_ROUTES" -f slice-facts.awk
 }
 # Prints the `have` facts.
 observe_blueprints() {

@@ -92,16 +92,16 @@ confirms_own_view() {
 # Aether's failure detector also needs DNS, and then drops peers that are fine. A node that Aether has not
 # suspended still serves its own instances, and there may be no quorum anywhere to take over.
 is_split_by_dns() {
-    [ -e /tmp/health/dns ] && [ "$is_core" = yes ] && is_majority "$live_peers" && [ "$is_ready" = yes ]
+    [ -e /tmp/health/dns ] && [ "$is_core" = yes ] && are_enough_peers "$live_peers" && [ "$is_ready" = yes ]
 }
 # Sets `has_quorum`. Call `observe_peers` first.
 observe_quorum() {
-    if is_majority "$links" || ! is_majority $((links + unobserved_peers)); then
+    if are_enough_peers "$links" || ! are_enough_peers $((links + unobserved_peers)); then
         doubted_since=''
     elif [ "$leader" != none ] && confirms_own_view; then
         assume_connections "$unobserved_peers"
     fi
-    if is_majority "$links"; then
+    if are_enough_peers "$links"; then
         has_quorum=yes
     elif [ "$has_quorum" = yes ] && is_split_by_dns; then
         led_peers=0

@@ -20,7 +20,7 @@ skip_probe() {
     set_flag /tmp/writes-failing false
 }
 probe_writes() {
-    if [ "$(count_live_voters)" -le $((CORE_MAX / 2)) ]; then
+    if ! is_quorum "$(count_live_voters)" "$CORE_MAX"; then
         skip_probe
         return
     fi

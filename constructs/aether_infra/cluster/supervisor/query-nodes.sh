@@ -1,8 +1,8 @@
 # Requests to the management API and the health port of Aether nodes, and the peer list.
 #
 # Reads: ADMIN_REQUEST_TIMEOUT AETHER_API_KEY AETHER_API_KEYS AETHER_CLIENT_KEY API_STATUS CLUSTER_PEERS CORE_MAX
-#   HEALTH_PORT HTTP_ERROR LIVENESS_PATH MANAGEMENT_PORT NODE_ID REQUEST_TIMEOUT TIMED_OUT WGET_KEY_FILE WRITE_TIMEOUT
-#   core core_peers earlier is_core later later_count others own_path voter_hosts
+#   HEALTH_PORT HTTP_ERROR LIVENESS_PATH MANAGEMENT_PORT NODE_ID REQUEST_TIMEOUT WGET_KEY_FILE WRITE_TIMEOUT core
+#   core_peers earlier is_core later later_count others own_path voter_hosts
 # Sets: HTTP_ERROR TIMED_OUT WGET_KEY_FILE core core_peers earlier is_core later later_count leader members others
 #   own_host position voter_hosts
 
@@ -15,10 +15,6 @@ request() { # timeout, arguments of wget
     shift
     feed_watchdog "$request_seconds"
     timeout "$request_seconds" wget -q -O - "$@"
-}
-times_out() { # command
-    "$@"
-    [ $? -ge "$TIMED_OUT" ]
 }
 resolve_host() { # name
     feed_watchdog "$REQUEST_TIMEOUT"

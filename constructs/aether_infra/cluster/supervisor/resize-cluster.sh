@@ -34,7 +34,7 @@ wait_until_listed() {
 # Keep the old size until the new nodes are running. Otherwise the quorum would be lost whenever an old node restarts.
 find_size() {
     size=$target_size
-    if [ "$is_core" = no ] || [ "$(count is_live)" -gt $((size / 2)) ]; then return; fi
+    if [ "$is_core" = no ] || is_quorum "$(count is_live)" "$size"; then return; fi
     for host in $others; do
         running_size=$(topology "$host" clusterSize)
         if [ "${running_size:-$size}" -lt "$size" ] && [ "$position" -le "$running_size" ]; then size=$running_size; fi
@@ -49,9 +49,6 @@ observe_resize_turn() { # field of the topology, its new value. The last node go
 }
 # Sets `next_size` if it is this node's turn to restart. As for every restart, `withdraw_vote` then protects the quorum.
 observe_resize() {
-    if is_core_pod && has_old_peer_list; then
-        observe_resize_turn coreCount "$listed"
-    elif [ "$size" != "$target_size" ]; then
-        observe_resize_turn clusterSize "$target_size"
-    fi
+    if has_old_peer_list; then observe_resize_turn coreCount "$listed"; return; fi # on Kubernetes
+    if [ "$size" != "$target_size" ]; then observe_resize_turn clusterSize "$target_size"; fi
 }

@@ -16,13 +16,13 @@ has_repository() {
 # A node that receives a write while it starts never syncs (`RabiaEngine.advancePhase`), so its own keys can be
 # incomplete or old. Sets `newest` to the newest of a record and those of the peers. Fails unless a majority responds.
 find_newest_record() { # record
-    newest=$1 missing_views=$((CORE_MAX / 2))
+    newest=$1 counted_nodes=1
     for host in $others; do
         response=$(get "$host" "$API_CONFIG_OVERRIDES") || continue
-        missing_views=$((missing_views - 1)) response=$(printf %s "$response" | json_get aether-infra.desired)
+        counted_nodes=$((counted_nodes + 1)) response=$(printf %s "$response" | json_get aether-infra.desired)
         if ! is_newer "$newest" "$response"; then newest=$response; fi
     done
-    [ "$missing_views" -le 0 ]
+    is_quorum "$counted_nodes" "$CORE_MAX"
 }
 is_newest() { # record
     find_newest_record "$1" && ! is_newer "$newest" "$1"
@@ -111,10 +111,10 @@ repeat_record() { # record, reports
 }
 # Whether a record is the newest one. A deployment is saved by a quorum, so any quorum includes a node that has it.
 is_settled() { # record, reports
-    missing_reports=$((CORE_MAX / 2 + 1))
+    counted_nodes=0
     for reported in $(echo "$2" | cut -d ' ' -f 1); do
         [ "$reported" -le "$(generation_of "$1")" ] || return
-        missing_reports=$((missing_reports - 1))
+        counted_nodes=$((counted_nodes + 1))
     done
-    [ "$missing_reports" -le 0 ]
+    is_quorum "$counted_nodes" "$CORE_MAX"
 }

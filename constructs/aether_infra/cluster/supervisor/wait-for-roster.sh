@@ -13,7 +13,7 @@ log_waiting() { # the output of decide_waiting
 }
 # Replacing the next slot may end the quorum, and with it the last chance to copy. Fails if a copy was due, and failed.
 copy_while_possible() { # time
-    if [ "$is_core" = no ] || [ "$running" -le $((total / 2)) ]; then return; fi
+    if [ "$is_core" = no ] || ! is_quorum "$running" "$total"; then return; fi
     if [ -e /tmp/joined ] && [ $(($1 - copied_at)) -lt "$SLOT_COPY_SECONDS" ]; then return; fi
     copied_at=$1
     copy_applications

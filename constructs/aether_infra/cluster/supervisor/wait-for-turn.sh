@@ -22,7 +22,7 @@ wait_until_none() { # check
 # The running nodes would isolate a new process while they remember the previous one, and their leader needs time to
 # drain it. But too few for a quorum cannot drain, and have often dropped it long ago.
 wait_to_rejoin() { # number of other core nodes that respond
-    if [ "$1" -gt $((CORE_MAX / 2)) ] || [ "$(count has_dropped_this_node)" != "$1" ]; then supervise "$REJOIN_SECONDS"; fi
+    if is_quorum "$1" "$CORE_MAX" || [ "$(count has_dropped_this_node)" != "$1" ]; then supervise "$REJOIN_SECONDS"; fi
 }
 wait_for_previous_node() { # check, timeout, seconds to wait afterwards
     waited=0

@@ -15,9 +15,9 @@
 # /tmp/reform          exists if the other core nodes restart too
 # /tmp/lacked-instance exists if the previous process lacked an instance, so that a restart has been tried
 #
-# Reads: API_DIALECT API_DRAIN FAST_INTERVAL INTERVAL_SECONDS NODE_ID QUIET_TIMEOUT SLOT_REVISION START_SECONDS
-#   WRITE_TIMEOUT action can_write connections core has_joined inactive is_complete is_core lacks_link leader
-#   leaderless_seconds live_peers locks members observed_at reason runs_all should_serve snapshot state state_seconds
+# Reads: API_DIALECT API_DRAIN FAST_INTERVAL INTERVAL_SECONDS NODE_ID QUIET_TIMEOUT START_SECONDS WRITE_TIMEOUT action
+#   can_write connections core has_joined inactive is_complete is_core lacks_link leader leaderless_seconds live_peers
+#   locks members observed_at reason runs_all should_serve snapshot state state_seconds
 # Sets: api can_repair can_write has_joined has_quorum has_state idle_seconds is_complete is_cut_off is_deaf
 #   is_quorum_lost is_ready leader leaderless_seconds members next_size observed_at runs_all state state_seconds
 #   stuck_seconds uptime
@@ -31,12 +31,6 @@ restart() {
     if [ "$action" != restart ] && [ "$can_write" = no ]; then echo "$reason" >>/tmp/write-repairs; fi
     echo "$reason [$snapshot]" >/tmp/restart
     exit
-}
-is_core_pod() {
-    [ -n "$SLOT_REVISION" ]
-}
-should_be_ready() {
-    if is_core_pod; then is_pod_ready; else [ -e /tmp/health/serving ]; fi
 }
 
 # A leader that has stopped remains ON_DUTY in the cluster state. When it returns, it is assigned work before it has
@@ -84,7 +78,7 @@ publish_state() {
     if [ -n "$should_serve" ]; then accept_requests_if can_respond; fi # with the proxy
     if [ -n "$should_serve" ]; then set_flag /tmp/health/serving [ "$should_serve" = yes ]; fi
     set_flag /tmp/health/member is_voting_member
-    set_flag /tmp/health/ready should_be_ready
+    set_flag /tmp/health/ready should_be_ready # on Kubernetes
     set_flag /tmp/health/starting [ "$has_joined" = no ]
     set_flag /tmp/connected is_connected
     set_flag /tmp/all-connected is_connected_to_all

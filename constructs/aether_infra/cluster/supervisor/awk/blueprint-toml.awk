@@ -1,8 +1,8 @@
-# Print the blueprint `id` for lines `SLICE INSTANCES`. If `is_pinned` is set, Aether's scaler may not lower the counts.
+# Print the blueprint `id` for lines `SLICE INSTANCES`. If `pinned` is set, Aether's scaler may not lower the counts.
 
 function print_slice(slice, instances) {
     print "[[slices]]\nartifact = \"" slice "\"\ninstances = " instances
-    if (is_pinned) print "minAvailable = " instances
+    if (pinned) print "minAvailable = " instances
 }
 
 BEGIN { print "id = \"" id "\"" }

@@ -1,7 +1,7 @@
 # Print the `run` and `lost` facts for the JSON rows of the dynamic configuration, the slices and the events.
 #
 #   run SLICE ACTIVE ALL TARGET MINIMUM STATE   STATE is that of the instance on `node`, or NONE. MINIMUM is `-` unless
-#                                               `has_minimum` is set
+#                                               `minimums` is set
 #   lost SLICE                                  all instances are listed as active, but each node reports that it lacks its own
 #
 # Aether 1.0.0-alpha lists wrong states, which are corrected as in `applications/instances.py`.
@@ -55,7 +55,7 @@ function print_facts(slice,    i, active, own_state) {
         if (node_of[slice, i] == node) own_state = true_state(slice, i)
     }
     print "run", field[slice, "artifact"], active + 0, all[slice] + 0, field[slice, "targetInstances"] + 0,
-        (has_minimum ? field[slice, "minInstances"] + 0 : "-"), own_state
+        (minimums ? field[slice, "minInstances"] + 0 : "-"), own_state
     if (listed_active[slice] && listed_active[slice] == all[slice] && !active) print "lost", field[slice, "artifact"]
 }
 
@@ -75,5 +75,5 @@ $2 == "type" { event_type[events++] = $3 }
 $2 == "details" { detail[$1, $3] = $4 }
 END {
     find_latest_events()
-    for (slice in is_slice) if (!has_minimum || !has_stopped(slice)) print_facts(slice)
+    for (slice in is_slice) if (!minimums || !has_stopped(slice)) print_facts(slice)
 }
