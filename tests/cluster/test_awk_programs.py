@@ -5,16 +5,15 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
-from importlib.resources import files
-from pathlib import Path
 
 import pytest
 from attrs import field, frozen
 
 from aether_infra.cluster.scripts import strip_comments
+from aether_infra.cluster.supervisor import list_sources
 from aether_infra.cluster.supervisor.minify import minify_awk
 
-DIRECTORY = Path(str(files("aether_infra.cluster.supervisor") / "awk"))
+PROGRAMS = {path.stem: path for path in list_sources().values() if path.suffix == ".awk"}
 
 
 @frozen
@@ -147,7 +146,7 @@ EXAMPLES = [
 def test_example(awk: str, example: Example) -> None:
     if not shutil.which(awk.partition(" ")[0]):
         pytest.skip(f"needs {awk}")
-    paths = [DIRECTORY / f"{name}.awk" for name in example.programs.split()]
+    paths = [PROGRAMS[name] for name in example.programs.split()]
     source = strip_comments("".join(path.read_text("utf-8") for path in paths))
     variables = [f"-v{name}={value}" for name, value in example.variables.items()]
     for program in ([f"-f{path}" for path in paths], [minify_awk(source, example.variables)]):
@@ -166,4 +165,4 @@ def test_example(awk: str, example: Example) -> None:
 
 def test_every_program_has_an_example() -> None:
     tested = {name for example in EXAMPLES for name in example.programs.split()}
-    assert tested == {path.stem for path in DIRECTORY.glob("*.awk")}
+    assert tested == PROGRAMS.keys()

@@ -8,12 +8,17 @@ from collections import Counter
 import pytest
 
 from aether_infra.cluster.scripts import read_script, strip_comments
-from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, PROXY_SCRIPT, SLOT_SCRIPTS, add_proxy_script
+from aether_infra.cluster.supervisor import (
+    FIXED_ID_SCRIPTS,
+    PROXY_SCRIPT,
+    SLOT_SCRIPTS,
+    add_proxy_script,
+    read_source,
+)
 
 SUPERVISORS = [add_proxy_script(each) for each in (FIXED_ID_SCRIPTS, SLOT_SCRIPTS)]
 SOURCES = {
-    name: read_script(f"supervisor/{name}")
-    for name in ("environment.sh", PROXY_SCRIPT, *FIXED_ID_SCRIPTS, *SLOT_SCRIPTS)
+    name: read_source(name) for name in ("environment.sh", PROXY_SCRIPT, *FIXED_ID_SCRIPTS, *SLOT_SCRIPTS)
 }
 TEMPORARY = {
     "_",

@@ -9,8 +9,7 @@ import pytest
 from aether_server import listen
 
 from aether_infra.cluster.dialects import RC1, RC4
-from aether_infra.cluster.scripts import read_script
-from aether_infra.cluster.supervisor import SLOT_SCRIPTS, render_supervisor
+from aether_infra.cluster.supervisor import SLOT_SCRIPTS, read_source, render_supervisor
 
 ENVIRONMENT = {
     "CLUSTER_PEERS": "a:a:1,b:b:1,c:c:1",
@@ -21,7 +20,7 @@ ENVIRONMENT = {
     "START_SECONDS": "180",
 }
 RECORD = "1;current g:one:1 g:a:1 3 0 - g:a:1"
-MAIN = read_script("supervisor/start-slot.sh")
+MAIN = read_source("start-slot.sh")
 
 
 @pytest.fixture

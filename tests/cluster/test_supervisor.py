@@ -17,8 +17,8 @@ from quorum_cases import distinct_cases
 from aether_infra.applications.desired import Record
 from aether_infra.cluster.cluster import RESERVED_VARIABLES, AetherCluster
 from aether_infra.cluster.quorum import DOWN, UP
-from aether_infra.cluster.scripts import read_script, strip_comments, strip_python_comments
-from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, join_scripts
+from aether_infra.cluster.scripts import strip_comments, strip_python_comments
+from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, join_scripts, read_source
 from aether_infra.cluster.supervisor.minify import minify_shell
 
 TEXT = st.text(st.sampled_from('ab ,:{}[]"\\/\t\n&%é😀'), max_size=6)
@@ -307,7 +307,7 @@ def test_sigterm_during_a_restart_ends_the_container(shell):
             if [ "$restarts" = 0 ]; then touch /tmp/restart && kill -TERM $$; fi
         }
         """
-    commands = (fakes + read_script("supervisor/start-node.sh")).replace("/tmp/", "/SANDBOX/")  # noqa: S108
+    commands = (fakes + read_source("start-node.sh")).replace("/tmp/", "/SANDBOX/")  # noqa: S108
     assert shell(f"exec 2>/dev/null\n{commands}", DRAIN_SECONDS=0) == "started\n"
 
 

@@ -7,7 +7,7 @@ from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from aether_infra.cluster.scripts import read_script
+from aether_infra.cluster.supervisor import read_source
 
 SCRIPTS = (
     "basics.sh",
@@ -50,7 +50,7 @@ def run_supervisor(command: str, ordinal: int, peers: tuple[str, ...], files: st
         peers: for each pod, the paths that it serves, such as `live member`, or `SILENT` if requests time out.
         files: the files that exist, such as `joined health/ready`.
     """
-    source = "".join(read_script(f"supervisor/{name}") for name in SCRIPTS)
+    source = "".join(read_source(name) for name in SCRIPTS)
     source = source.replace("/tmp/", "./").replace("/data/", "./")  # noqa: S108 - in the container
     hosts = {f"pod{number}": paths for number, paths in enumerate(peers)}
     environment = {

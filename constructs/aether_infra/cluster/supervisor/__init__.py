@@ -1,4 +1,12 @@
-"""Assemble the node supervisor, a POSIX shell program, from the scripts in this directory."""
+"""Assemble the node supervisor, a POSIX shell program, from its scripts.
+
+common/    what all parts use: the log, requests to nodes, JSON and timeouts
+main/      the main process, which starts and stops Java and the other parts
+watcher/   observes the node. `decide-node.awk` decides whether it gets traffic or restarts
+keeper/    saves and restores the applications
+reporter/  finds problems, and publishes them with the metrics
+slots/     replaces the main program and the watcher for releases in which every process needs a new id
+"""
 
 from __future__ import annotations
 
@@ -8,6 +16,7 @@ import re
 import shlex
 from base64 import b64encode
 from functools import cache
+from pathlib import Path
 from typing import Final
 
 from aether_infra.cluster.api_keys import JOIN_SCRIPT
@@ -80,7 +89,18 @@ PROXY_SCRIPT: Final = "run-proxy.sh"
 LINE_MARKS: Final = {POD_SCRIPT: "# on Kubernetes", PROXY_SCRIPT: "# with the proxy"}
 """The end of each line that needs an optional script. On Droplets, even an unused line takes room from the settings."""
 AWK_COMMAND: Final = re.compile(r"\bawk(?P<variables>(?: -v .*?)?)(?P<files>(?: -f [\w-]+\.awk)+)")
-"""How a script runs files of the directory `awk` as one program."""
+"""How a script runs awk files as one program."""
+
+
+@cache
+def list_sources() -> dict[str, Path]:
+    """The scripts and awk programs by their names, which are unique."""
+    return {path.name: path for path in Path(__file__).parent.glob("*/*") if path.suffix in {".sh", ".awk"}}
+
+
+def read_source(name: str) -> str:
+    """Read a script or an awk program."""
+    return list_sources()[name].read_text(encoding="utf-8")
 
 
 def add_proxy_script(names: tuple[str, ...]) -> tuple[str, ...]:
@@ -91,17 +111,17 @@ def add_proxy_script(names: tuple[str, ...]) -> tuple[str, ...]:
 
 def join_scripts(names: tuple[str, ...], dialect: Dialect = ALPHA) -> str:
     """Concatenate scripts into one program, keeping the comments of the shell code."""
-    source = "\n".join(read_script(name, __name__) for name in names)
+    source = "\n".join(read_source(name) for name in names)
     unused = tuple(f" {mark}" for name, mark in LINE_MARKS.items() if name not in names)
     source = "\n".join(line for line in source.split("\n") if not line.endswith(unused))
-    environment = read_script("environment.sh", __name__)  # before any other variable is assigned
+    environment = read_source("environment.sh")  # before any other variable is assigned
     program = "\n".join([JOIN_SCRIPT, environment, render_shell(source, dialect), source])
     return AWK_COMMAND.sub(_inline_awk_files, program)
 
 
 def _inline_awk_files(command: re.Match[str]) -> str:
     """A node has no files of the supervisor, so awk gets its program as an argument."""
-    source = "".join(read_script(f"awk/{name}", __name__) for name in command["files"].split()[1::2])
+    source = "".join(read_source(name) for name in command["files"].split()[1::2])
     program = minify_awk(strip_comments(source).strip(), re.findall(r" -v (\w+)=", command["variables"]))
     return f"awk{command['variables']} {shlex.quote(program)}"
 

@@ -92,7 +92,7 @@ function decide_leaderless() {
     return (is("joined") ? "repair" : "restart") " a quorum of the core nodes runs, but has no leader"
 }
 function decide_repair() {
-    return "repair " (is("writes") ? "it does not run " fact["inactive"] : "writes are failing")
+    return is("writes") ? "repair it does not run " fact["inactive"] : "repair writes are failing"
 }
 function decide_action() {
     if (is("split")) return "restart the core nodes no longer agree on a leader"

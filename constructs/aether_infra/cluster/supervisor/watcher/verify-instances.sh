@@ -6,7 +6,7 @@
 #   is_complete is_core is_ready locks observed_at overrides record_copy should_serve state
 # Sets: has_jars has_state inactive is_complete is_draining is_needed is_stuck is_suspended runs_all
 
-# Sets the variables that `awk/assess-instances.awk` describes.
+# Sets the variables that `assess-instances.awk` describes.
 observe_instances() {
     running=$(observe_slices) || return
     loaded=''

@@ -1,4 +1,4 @@
-# Carry out the actions that `awk/plan-applications.awk` plans.
+# Carry out the actions that `plan-applications.awk` plans.
 #
 # Reads: API_APPLY_BLUEPRINT API_BLUEPRINT API_DEPLOY_BLUEPRINT API_DROPS_ROUTES API_SCALE APPLICATIONS FAST_INTERVAL
 #   core record

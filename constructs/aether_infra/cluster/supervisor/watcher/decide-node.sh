@@ -1,4 +1,4 @@
-# Pass the watcher's observations to `awk/decide-node.awk`, which makes every decision about traffic and restarts.
+# Pass the watcher's observations to `decide-node.awk`, which makes every decision about traffic and restarts.
 #
 # Reads: INTERVAL_SECONDS JOIN_TIMEOUT START_SECONDS UNKNOWN_API_TIMEOUT can_write has_jars has_joined has_quorum
 #   has_state idle_seconds inactive is_complete is_core is_cut_off is_deaf is_draining is_quorum_lost is_ready is_split
@@ -57,7 +57,7 @@ add_cluster_facts() {
     fact stuck "$stuck_seconds"           # since it needs a repair, if it is its turn
 }
 add_application_facts() {
-    fact runs-all "$runs_all"          # these four: see `awk/assess-instances.awk`
+    fact runs-all "$runs_all"          # these four: see `assess-instances.awk`
     fact complete "$is_complete"
     fact lagging "$is_stuck"
     fact inactive "${inactive%% *}"

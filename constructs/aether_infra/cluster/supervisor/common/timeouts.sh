@@ -1,5 +1,5 @@
 # Every timeout of the supervisor that no setting controls, in seconds. Those of one decision are in
-# `awk/decide-node.awk`.
+# `decide-node.awk`.
 #
 # Reads: API_DROPS_ROUTES
 # Sets: ADMIN_REQUEST_TIMEOUT APPLICATION_TIMEOUT DEPARTURE_TIMEOUT DISK_TIMEOUT DOUBT_TIMEOUT FAILING_WRITES_TIMEOUT

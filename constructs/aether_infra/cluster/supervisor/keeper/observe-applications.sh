@@ -1,4 +1,4 @@
-# Print facts about the cluster's applications, and about those of a record. `awk/read-facts.awk` lists them.
+# Print facts about the cluster's applications, and about those of a record. `read-facts.awk` lists them.
 #
 # Reads: API_BLUEPRINT API_BLUEPRINTS API_DROPS_ROUTES API_EVENTS API_LOADED_SLICES API_SLICES CORE_MAX NODE_ID core
 #   line overrides

@@ -1,0 +1,37 @@
+"""The troubleshooting page explains every reason for which a supervisor restarts its node."""
+
+from __future__ import annotations
+
+import re
+
+from doc_pages import ROOT
+
+from aether_infra.cluster.supervisor import list_sources, read_source
+
+PAGE = (ROOT / "docs/troubleshooting.md").read_text("utf-8")
+SECTION = PAGE.partition("## A node has restarted")[2].partition("\n## ")[0]
+VALUE = re.compile(r"\$\(\(.*?\)\)|\$\w+|%s")
+
+
+def read_function(script: str, name: str) -> str:
+    return read_source(script).partition(f"\n{name}()")[2].partition("\n}")[0]
+
+
+def list_reasons() -> set[str]:
+    decisions = re.sub(
+        r'" fact\["\w+"]( ")?', lambda found: "…" if found[1] else '…"', read_source("decide-node.awk")
+    )
+    reasons = re.findall(r'(?:"re(?:start|pair|form)|"restart"\) ") ([^"]+)"', decisions)
+    printers = read_function("decide-slot.sh", "decide_running") + read_function(
+        "record-restarts.sh", "describe_exit"
+    )
+    reasons += [text for _, text in re.findall(r"""(?:echo|printf) (['"])(?:: )?(.*?)\1""", printers)]
+    scripts = "".join(map(read_source, list_sources()))
+    reasons += [
+        text for _, text in re.findall(r"""(?:announce|record|log)_restart (['"])(\w.*?)\1""", scripts)
+    ]
+    return {VALUE.sub("…", reason) for reason in reasons}
+
+
+def test_the_page_lists_exactly_the_reasons_of_the_supervisors() -> None:
+    assert set(re.findall(r'"(.*?)"', SECTION)) == list_reasons()
