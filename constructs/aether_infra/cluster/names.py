@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import hashlib
 
+from aether_infra.cluster.tokens import contains_token
+
 HASH_LENGTH = 6
 OVERRIDE_VARIABLE = "aether_allow_destructive"
 """The Terraform variable with which a user accepts a loss of quorum or data."""
 DESTROY_GUARD = "aether-destroy-guard"
 """The `terraform_data` resource that stops a destroy before it deletes anything."""
-
-
-def contains_token(text: str) -> bool:
-    """Whether any part of a string is unknown until apply. Unlike cdktf's check, this also detects list elements."""
-    return "{TfToken[" in text
 
 
 def resource_name(*parts: str | int, limit: int = 63) -> str:

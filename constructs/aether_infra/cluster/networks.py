@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipaddress import IPv4Network
 from typing import Final
 
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import contains_token
 
 ANYWHERE: Final = "0.0.0.0/0"
 PRIVATE_NETWORKS: Final = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10")

@@ -17,7 +17,7 @@ from attrs import frozen
 
 from aether_infra.cluster import proxy
 from aether_infra.cluster.cluster import HEAP_PLACEHOLDER, RESERVED_VARIABLES, AetherCluster
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.disclosure import may_show
 from aether_infra.config.java_options import split_options

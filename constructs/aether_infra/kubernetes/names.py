@@ -6,8 +6,8 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from aether_infra.cluster.names import contains_token
 from aether_infra.cluster.tags import CLUSTER, ROLE, Role
+from aether_infra.cluster.tokens import contains_token
 
 SERVICE_ACCOUNT: Final = "aether-node"
 """Service account of the nodes. A cloud's workload identity trusts it."""

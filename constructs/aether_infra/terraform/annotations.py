@@ -10,13 +10,12 @@ from cdktf import Annotations
 from constructs import Construct, IConstruct
 
 from aether_infra.cluster.cluster import CORE_NODES
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import TOKEN, contains_token
 from aether_infra.config.cluster_facts import ClusterFacts
 from aether_infra.config.cluster_warnings import find_warnings
 from aether_infra.config.problems import join_path
 from aether_infra.config.unknown_keys import find_misspelled_settings
 from aether_infra.errors import Problem
-from aether_infra.terraform.strings import TOKEN
 from aether_infra.terraform.tree import once_per_construct
 
 ARGUMENTS: Final = (

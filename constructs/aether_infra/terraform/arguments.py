@@ -9,7 +9,7 @@ from typing import Any, Final
 from cdktf import Fn, ListTerraformIterator, Precondition, TerraformIterator, TerraformLocal, Token
 from constructs import Construct
 
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import as_reference, contains_token, is_unknown
 from aether_infra.config.checks import Check
 from aether_infra.config.keys import Table, check_of
 
@@ -69,18 +69,6 @@ def find_item_problems(name: str, values: object, check: Check) -> Iterator[str]
         if not contains_token(f"{key}{value}") and not check.accepts(value):
             got = "" if isinstance(values, Mapping) else f"; got {value!r}"  # a map's values may be secrets
             yield f"{name}[{key!r}] must be {check.description}{got}"
-
-
-def is_unknown(collection: object) -> bool:
-    """Whether a whole list or map is unknown until apply, so that Python cannot iterate over it."""
-    items = collection if isinstance(collection, Mapping | list | tuple) else ()
-    return any(isinstance(each, str) and each.startswith(("#{TfToken[", "&{TfToken[")) for each in items)
-
-
-def as_reference(collection: Iterable[str]) -> str:
-    """An unknown list or map as an operand of an expression, as in `f"${{[for x in {as_reference(cidrs)} : x]}}"`."""
-    [token] = collection
-    return f"${token[1:]}"
 
 
 def iterate_list(items: Sequence[str]) -> ListTerraformIterator:

@@ -19,11 +19,11 @@ from constructs import Construct
 from aether_infra.cluster.api_keys import API_KEY, API_KEYS, CLIENT_KEY
 from aether_infra.cluster.cluster import CORE_NODES, RESERVED_VARIABLES, AetherCluster
 from aether_infra.cluster.markers import SLOTS
-from aether_infra.cluster.names import contains_token
 from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.cluster.proxy import BUILD_IMAGE, NEEDS_PROXY
 from aether_infra.cluster.releases import is_upstream_image, release_of_image
 from aether_infra.cluster.sizes import MIN_HEAP_MIB, heap_for_memory
+from aether_infra.cluster.tokens import TOKEN, contains_token, is_unknown
 from aether_infra.compat.deprecated import ClusterConstructShims
 from aether_infra.config.checks import ENV_REFERENCE, VARIABLE_NAME
 from aether_infra.config.cloud import REQUEST_LIMIT
@@ -34,13 +34,13 @@ from aether_infra.config.settings import check_settings
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
 from aether_infra.errors import Problem
 from aether_infra.terraform.annotations import annotate, known_image, known_ranges
-from aether_infra.terraform.arguments import find_references, find_value_problems, is_unknown, reject
+from aether_infra.terraform.arguments import find_references, find_value_problems, reject
 from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.component import Component, MetaArguments, resource_addresses
 from aether_infra.terraform.moves import original_id
 from aether_infra.terraform.signature import validated
 from aether_infra.terraform.stack import ClusterStack
-from aether_infra.terraform.strings import TOKEN, to_expression, to_token
+from aether_infra.terraform.strings import to_expression, to_token
 from aether_infra.terraform.summary import record_summary
 from aether_infra.terraform.unknown_maps import matches, split_map
 

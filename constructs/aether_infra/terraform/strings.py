@@ -19,29 +19,25 @@ from typing import Any, Final
 from cdktf import DefaultTokenResolver, StringConcat, Token, Tokenization
 from constructs import Construct
 
+from aether_infra.cluster.tokens import (
+    LIST_TOKEN,
+    MAP_TOKEN,
+    NO_TOKEN_AHEAD,
+    TOKEN,
+    as_reference,
+    is_unknown_number,
+)
 from aether_infra.terraform.template import MARK, jsonencode, quote
 
-TOKEN: Final = re.compile(r"(\$\{TfToken\[[\w:.-]+]})")
-"""Matches a cdktf string token."""
-MAP_TOKEN: Final = re.compile(r"&\{TfToken\[[\w:.-]+]}")
-"""Matches the key by which cdktf represents a map that is unknown until apply."""
-SMALLEST_NUMBER: Final = -1e280
-"""cdktf represents unknown numbers as floats below this value."""
 LONG_TEXT: Final = 10_000
 """Characters. Only a script is longer."""
-
-
-def contains_unknown(*values: object) -> bool:
-    """Whether any string in the values, or in their lists and dicts, is unknown until apply."""
-    text = json.dumps(values, default=str)
-    return bool(TOKEN.search(text) or MAP_TOKEN.search(text))
 
 
 def escape_template(text: str) -> str:
     """Escape a string, which may contain tokens, for use as a resource argument."""
     if TOKEN.search(text) and "${" in TOKEN.sub("{", text):
         return f"${{{MARK}{_quote(text)}}}"
-    return re.sub(r"\$\{(?!TfToken\[)", "$${", text).replace("%{", "%%{")
+    return re.sub(rf"{NO_TOKEN_AHEAD}\$\{{", "$${", text).replace("%{", "%%{")
 
 
 def encode_json(value: Any) -> str:
@@ -72,7 +68,8 @@ def resolve(scope: Construct, value: Any) -> Any:
 def resolve_tokens(scope: Construct, value: str | float) -> str:
     """Replace tokens with their expressions. Unlike tokens, these are the same for every reference to an attribute."""
     if Token.is_unresolved(value) or Token.is_unresolved([value]):
-        value = f"${value[1:]}" if isinstance(value, str) and value[0] == "#" else value  # a whole list
+        if isinstance(value, str) and value.startswith("#"):  # a whole list
+            value = as_reference([value])
         value = resolve(scope, value)
     return str(value)
 
@@ -86,17 +83,17 @@ def to_expression(value: Any) -> str:
     """Convert a value to a Terraform expression. A string that consists of one token keeps that token's type."""
     match value:
         case Mapping():
-            maps = [_quote(f"${key[1:]}") for key in value if MAP_TOKEN.fullmatch(key)]
+            maps = [_quote(as_reference([key])) for key in value if MAP_TOKEN.fullmatch(key)]
             keys = sorted(key for key in value if not MAP_TOKEN.fullmatch(key))
             known = f"{{{','.join(f'{_quote(key)}:{to_expression(value[key])}' for key in keys)}}}"
             return f"merge({', '.join(maps)}, {known})" if maps else known
-        case [str() as token] if token.startswith("#{TfToken["):
-            return _quote(f"${token[1:]}")
+        case [str() as token] if LIST_TOKEN.match(token):
+            return _quote(as_reference([token]))
         case list() | tuple():
             return f"[{','.join(map(to_expression, value))}]"
         case bool() | int() | None:
             return json.dumps(value)
-        case float() if value > SMALLEST_NUMBER:
+        case float() if not is_unknown_number(value):
             return json.dumps(value)
     return _quote(value if isinstance(value, str) else Token.as_string(value))
 

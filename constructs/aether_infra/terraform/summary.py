@@ -5,15 +5,13 @@ The summary is an output, so adding or changing it touches no resource, and a pl
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
-from typing import Final
 
 from cdktf import TerraformOutput, TerraformStack
 from constructs import Construct
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import MAP_TOKEN, NUMBER_TOKEN, contains_token
 from aether_infra.config.summary import (
     DIGEST_LENGTH,
     HIDDEN,
@@ -26,12 +24,9 @@ from aether_infra.config.summary import (
     summarize_nodes,
 )
 from aether_infra.terraform.stack import ClusterStack
-from aether_infra.terraform.strings import MAP_TOKEN, escape_template, to_expression
+from aether_infra.terraform.strings import escape_template, to_expression
 from aether_infra.terraform.template import MARK
 from aether_infra.terraform.tree import stack_of
-
-NUMBER_TOKEN: Final = re.compile(r"-\d\.\d+e\+29\d")
-"""Matches the number by which cdktf represents one that is unknown until apply."""
 
 
 def record_summary(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from aether_infra.terraform.arguments import is_unknown
+from aether_infra.cluster.tokens import is_unknown
 from aether_infra.terraform.strings import to_expression
 from aether_infra.terraform.unknown_maps import UnknownMap, map_argument
 

@@ -9,6 +9,7 @@ from typing import Any, Final, Literal, Union, get_args, get_origin
 
 from constructs import Construct
 
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.problems import join_words
 
 SCALARS: Final = {bool: "True or False", int: "an integer", float: "a number", str: "a string"}
@@ -52,7 +53,7 @@ def _options(hint: Any) -> tuple[Any, ...]:
 def _matches_option(value: Any, hint: Any) -> bool:
     origin = get_origin(hint)
     if origin is Literal:
-        return value in get_args(hint) or (isinstance(value, str) and "TfToken[" in value)
+        return value in get_args(hint) or (isinstance(value, str) and contains_token(value))
     if origin in {Mapping, dict}:
         return _matches_mapping(value, get_args(hint)[1])
     if origin is tuple:

@@ -14,8 +14,9 @@ from constructs import Construct
 from aether_infra.cluster.cluster import AetherCluster, vm_start_command
 from aether_infra.cluster.machine import Machine, list_programs, node_machine
 from aether_infra.cluster.secrets_script import PRINT_VARIABLE
+from aether_infra.cluster.tokens import TOKEN, contains_unknown
 from aether_infra.errors import UsageError
-from aether_infra.terraform.strings import TOKEN, contains_unknown, encode_base64, to_token
+from aether_infra.terraform.strings import encode_base64, to_token
 from aether_infra.terraform.unknown_maps import UnknownMap, expand_key_names, split_map
 
 HOST_FILES_BYTES: Final = 9000

@@ -25,7 +25,7 @@ from aether_infra.aws.constructs.private_dns import PrivateDomain
 from aether_infra.aws.constructs.registry import Registry
 from aether_infra.aws.constructs.secrets import NodeSecrets, secrets_in_aws
 from aether_infra.aws.constructs.security_group import ExistingSecurityGroup, SecurityGroup
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.checks import network as cidr_range
 from aether_infra.config.node import PORT
 from aether_infra.terraform.arguments import (

@@ -27,8 +27,8 @@ from aether_infra.aws.constructs.node_groups import NodePool
 from aether_infra.aws.constructs.secrets import read_statements, secrets_in_aws
 from aether_infra.aws.limits import GROUP_RULES, PUBLIC_EKS_CIDRS, find_missing_subnets
 from aether_infra.aws.sizes import default_system_type
-from aether_infra.cluster.names import contains_token
 from aether_infra.cluster.networks import is_private
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.cloud import ShutdownConfig
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
 from aether_infra.kubernetes.constructs.managed import highest_version, look_up, plan_node_pools

@@ -16,7 +16,8 @@ from cdktf_cdktf_provider_aws.data_aws_subnet import DataAwsSubnet
 from cdktf_cdktf_provider_aws.data_aws_vpc import DataAwsVpc
 from constructs import Construct
 
-from aether_infra.terraform.arguments import as_reference, is_unknown, one_per_zone, require_three
+from aether_infra.cluster.tokens import as_reference, is_unknown
+from aether_infra.terraform.arguments import one_per_zone, require_three
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.signature import validated
 

@@ -22,10 +22,10 @@ from constructs import Construct
 from aether_infra.aws.constructs.account import account_id, partition
 from aether_infra.aws.limits import INLINE_POLICIES
 from aether_infra.cluster.markers import RETAINED_POLICY
-from aether_infra.cluster.names import contains_token, resource_name
-from aether_infra.terraform.arguments import find_references, is_unknown, reject
+from aether_infra.cluster.names import resource_name
+from aether_infra.cluster.tokens import TOKEN, contains_token, is_unknown
+from aether_infra.terraform.arguments import find_references, reject
 from aether_infra.terraform.stable_id import stable_id
-from aether_infra.terraform.strings import TOKEN
 from aether_infra.terraform.tree import once_per_construct
 
 TYPICAL_ARN_LENGTH: Final = 50

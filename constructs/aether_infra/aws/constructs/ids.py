@@ -8,6 +8,7 @@ from typing import TypeVar
 from cdktf import TerraformElement, TerraformIterator, TerraformResource, Token
 from constructs import Construct
 
+from aether_infra.cluster.tokens import LIST_TOKEN, TOKEN
 from aether_infra.terraform.arguments import iterate_list
 from aether_infra.terraform.builtin import Moved, resource_address
 from aether_infra.terraform.moves import original_expression
@@ -20,7 +21,7 @@ def construct_id(scope: Construct, name: str) -> str:
 
     Tokens are not stable, so each becomes `reference`. If that id is taken, a number is appended.
     """
-    id_ = re.sub(r"[$#]\{TfToken\[[^]]*]}", "reference", name).replace("/", "_")
+    id_ = re.sub(f"{TOKEN.pattern}|{LIST_TOKEN.pattern}", "reference", name).replace("/", "_")
     if id_ == name.replace("/", "_"):
         return id_
     same = [

@@ -35,8 +35,8 @@ from aether_infra.aws.constructs.logs import Logs
 from aether_infra.aws.constructs.security_group import SecurityGroup
 from aether_infra.aws.limits import MIN_ZONES
 from aether_infra.aws.regions import RESTRICTED_ZONES, ZONE_ID_PATTERN, zone_ids
-from aether_infra.cluster.names import contains_token
 from aether_infra.cluster.networks import ANYWHERE
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.checks import number
 from aether_infra.config.keys import check_of
 from aether_infra.terraform.arguments import check_argument, find_references, one_per_zone, reject

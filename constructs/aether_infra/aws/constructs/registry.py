@@ -14,7 +14,7 @@ from constructs import Construct
 from aether_infra.aws.constructs.account import account_id, partition, region
 from aether_infra.aws.constructs.identity import Statement
 from aether_infra.aws.constructs.ids import construct_id
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.terraform.arguments import to_operand
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.protection import add_protection

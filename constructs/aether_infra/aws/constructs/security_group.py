@@ -13,6 +13,7 @@ from constructs import Construct
 
 from aether_infra.aws.constructs.ids import allowed_name, construct_id, iterate, label
 from aether_infra.aws.limits import GROUP_RULES
+from aether_infra.cluster.tokens import LIST_TOKEN
 from aether_infra.terraform.component import warn_in_team_stack
 from aether_infra.terraform.replacement import defer_deletion
 from aether_infra.terraform.tree import stack_of
@@ -161,7 +162,7 @@ class SecurityGroup(Construct):
             count=count,
             for_each=listed,
             security_group_id=in_group or self.id,
-            description=f"{id_.partition('#{TfToken[')[0]}{value}" if listed else id_,
+            description=f"{LIST_TOKEN.split(id_)[0]}{value}" if listed else id_,
             cidr_ipv4=value,
             referenced_security_group_id=group_id,
             ip_protocol="tcp" if port else "-1",

@@ -15,7 +15,7 @@ from aether_infra.aws.constructs.logs import Logs
 from aether_infra.aws.constructs.registry import PULL
 from aether_infra.aws.limits import TASK_BYTES
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.terraform.strings import TOKEN, contains_unknown
+from aether_infra.cluster.tokens import TOKEN, contains_unknown
 from aether_infra.terraform.unknown_maps import expand_key_names, list_entries
 from aether_infra.terraform.user_data import has_unknown_size
 

@@ -39,14 +39,14 @@ from aether_infra.azure.constructs.resource_group import AnyResourceGroup, place
 from aether_infra.azure.constructs.secrets import allow_secret_map
 from aether_infra.azure.constructs.security_group import collapse_cidrs
 from aether_infra.azure.lifecycle import DEFAULT_VM_SIZE
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import contains_token, is_unknown
 from aether_infra.config.cloud import MaintenanceWindow
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
 from aether_infra.kubernetes.constructs.managed import PoolSpec, highest_version, look_up, plan_node_pools
 from aether_infra.kubernetes.names import SERVICE_ACCOUNT
 from aether_infra.kubernetes.pools import POOL_LABEL
 from aether_infra.terraform.addresses import host_address
-from aether_infra.terraform.arguments import is_unknown, to_operand
+from aether_infra.terraform.arguments import to_operand
 from aether_infra.terraform.cloud_cluster import find_cidr_problems
 from aether_infra.terraform.cluster_construct import ClusterArguments, ClusterConstruct, ComputeType
 from aether_infra.terraform.protection import add_protection

@@ -20,9 +20,10 @@ from aether_infra.azure.constructs.priorities import PriorityGuard
 from aether_infra.azure.constructs.registry import Registry
 from aether_infra.azure.constructs.resource_group import AnyResourceGroup
 from aether_infra.azure.constructs.tags import add_tags
+from aether_infra.cluster.tokens import is_unknown
 from aether_infra.config.cluster_facts import Exposure
 from aether_infra.config.node import PORT
-from aether_infra.terraform.arguments import check_argument, find_item_problems, is_unknown
+from aether_infra.terraform.arguments import check_argument, find_item_problems
 from aether_infra.terraform.cloud_cluster import CloudCluster
 from aether_infra.terraform.component import shared_data_source
 from aether_infra.terraform.pinning import pin_account, pin_network

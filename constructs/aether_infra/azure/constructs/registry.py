@@ -11,7 +11,7 @@ from constructs import Construct
 from aether_infra.azure.config import DEFAULTS, RegistryTier
 from aether_infra.azure.constructs.protection import add_lock
 from aether_infra.azure.constructs.resource_group import AnyResourceGroup, placement, unique_suffix
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.compat.deprecated import warn_deprecated
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.protection import add_protection

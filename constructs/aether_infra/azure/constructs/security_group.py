@@ -16,7 +16,7 @@ from constructs import Construct
 from aether_infra.azure.constructs.priorities import PriorityGuard
 from aether_infra.azure.constructs.resource_group import AnyResourceGroup, placement
 from aether_infra.cluster.networks import ANYWHERE
-from aether_infra.terraform.arguments import is_unknown
+from aether_infra.cluster.tokens import is_unknown
 
 LOWEST_PRIORITY: Final = 4096
 MAX_SOURCE_RANGES: Final = 6000

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from attrs import evolve, fields_dict, frozen
 
+from aether_infra.cluster.tokens import LIST_TOKEN, TOKEN, is_unknown_number
 from aether_infra.config.problems import join_path, show, suggest
 from aether_infra.errors import AetherInfraError, Problem, list_problems
 
@@ -56,9 +57,9 @@ def is_token(value: object) -> bool:
         case str():
             return "${" in value
         case [str() as only]:
-            return only.startswith("#{TfToken[")
+            return bool(LIST_TOKEN.match(only))
         case Mapping():
-            return any(isinstance(key, str) and key.startswith("${TfToken[") for key in value)
+            return any(isinstance(key, str) and TOKEN.match(key) for key in value)
         case _:
             return not isinstance(value, type) and callable(getattr(value, "resolve", None))
 
@@ -178,16 +179,12 @@ def _hint(kind: Kind, value: object) -> str:
     match kind, value:
         case Collection(mode="list" | "set"), str() | int() | float() | Block():
             return "put it in a list"
-        case Scalar("string"), int() | float() if abs(value) > _MIN_TOKEN:
+        case Scalar("string"), int() | float() if is_unknown_number(value):
             return "this is a number token: convert it with cdktf.Fn.tostring"
         case Scalar("string"), int() | float() if not isinstance(value, bool):
             return f'write "{value}"'
         case _:
             return ""
-
-
-_MIN_TOKEN = 1e280
-"""cdktf represents unknown numbers as floats of about -1.9e289."""
 
 
 class Argument:

@@ -8,7 +8,7 @@ from typing import Any
 from cdktf import TerraformDataSource, TerraformResource, TerraformStack
 from cdktf_cdktf_provider_digitalocean.firewall import FirewallInboundRule
 
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.node import PORT
 from aether_infra.digitalocean.constructs.firewall import Firewall
 from aether_infra.digitalocean.constructs.tags import add_tags

@@ -9,6 +9,7 @@ from cdktf_cdktf_provider_digitalocean.data_digitalocean_vpc import DataDigitalo
 from cdktf_cdktf_provider_digitalocean.vpc import Vpc
 from constructs import Construct
 
+from aether_infra.cluster.tokens import contains_unknown
 from aether_infra.config.keys import check_of
 from aether_infra.digitalocean.config import DEFAULTS, DigitaloceanConfig
 from aether_infra.digitalocean.constructs.ranges import claim_range, free_range
@@ -17,7 +18,6 @@ from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.signature import validated
-from aether_infra.terraform.strings import contains_unknown
 
 
 class Network(Component):

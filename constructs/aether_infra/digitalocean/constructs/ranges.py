@@ -13,7 +13,7 @@ from typing import Final
 from cdktf import TerraformStack
 from constructs import Construct, IConstruct
 
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.terraform.component import provider_of
 from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.tree import once_per_construct

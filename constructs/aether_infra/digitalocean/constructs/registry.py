@@ -11,7 +11,7 @@ from cdktf_cdktf_provider_digitalocean.container_registry_docker_credentials imp
 )
 from constructs import Construct
 
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.digitalocean.config import DEFAULTS, RegistryTier
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.protection import add_protection

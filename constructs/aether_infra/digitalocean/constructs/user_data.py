@@ -22,9 +22,10 @@ from aether_infra.cluster.machine import (
     cloud_config_document,
 )
 from aether_infra.cluster.scripts import read_script, shorten_python, strip_python_comments
+from aether_infra.cluster.tokens import contains_unknown
 from aether_infra.digitalocean.archive import pack, unpack_script
 from aether_infra.digitalocean.deployed import exchange
-from aether_infra.terraform.strings import contains_unknown, encode_base64
+from aether_infra.terraform.strings import encode_base64
 from aether_infra.terraform.user_data import check_size, needs_room
 
 MAX_BYTES: Final = 64 * 1024

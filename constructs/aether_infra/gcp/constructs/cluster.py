@@ -9,7 +9,7 @@ from cdktf import TerraformDataSource, TerraformResource, TerraformStack
 from cdktf_cdktf_provider_google.compute_firewall import ComputeFirewallAllow
 from cdktf_cdktf_provider_google.data_google_project import DataGoogleProject
 
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.checks import network as ipv4_network
 from aether_infra.config.node import PORT
 from aether_infra.gcp.constructs.access import NodeAccess

@@ -16,7 +16,7 @@ from cdktf_cdktf_provider_google.container_cluster import (
 )
 from constructs import Construct
 
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
 from aether_infra.gcp.config import (
     DEFAULT_MACHINE_TYPE,

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 from cdktf import TerraformDataSource, TerraformResource
 from constructs import Construct
 
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.terraform.stable_id import stable_id
 
 

@@ -18,11 +18,12 @@ from constructs import Construct
 
 from aether_infra.cluster.names import resource_name
 from aether_infra.cluster.networks import ANYWHERE
+from aether_infra.cluster.tokens import as_reference, is_unknown
 from aether_infra.config.checks import network as ipv4_network
 from aether_infra.gcp.config import DEFAULTS
 from aether_infra.gcp.constructs.dns import Domain
 from aether_infra.gcp.constructs.network import AnyNetwork
-from aether_infra.terraform.arguments import as_reference, check_items, is_unknown
+from aether_infra.terraform.arguments import check_items
 from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.protection import add_protection

@@ -9,6 +9,7 @@ from typing import Any, Final
 from cdktf import Fn, Token
 
 from aether_infra.cluster.cluster import USER_ID
+from aether_infra.cluster.tokens import NO_TOKEN_AHEAD
 from aether_infra.kubernetes.names import (
     LABEL_KEY,
     LABEL_VALUE,
@@ -113,4 +114,4 @@ def pull_policy(image: str) -> str:
 
 def literal(value: str) -> str:
     """Escape a container's argument or variable for Terraform, and for Kubernetes, which expands `$(NAME)` and `$$`."""
-    return escape_template(re.sub(r"\$(?=[$(])(?!\$\{TfToken)", "$$", value))
+    return escape_template(re.sub(rf"\$(?=[$(]){NO_TOKEN_AHEAD}", "$$", value))

@@ -11,7 +11,7 @@ from cdktf import Annotations
 from constructs import Construct
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.names import contains_token
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.kubernetes.constructs.pod import FOREIGN_ANNOTATIONS
 from aether_infra.kubernetes.constructs.resource import KubernetesResource, merge_unknown_maps
 from aether_infra.kubernetes.names import HEADLESS_SERVICE, REVISION_ANNOTATION, STATEFUL_SET, node_labels

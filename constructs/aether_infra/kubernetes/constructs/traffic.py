@@ -7,6 +7,7 @@ from typing import Any
 
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.networks import ANYWHERE
+from aether_infra.cluster.tokens import as_reference, is_unknown
 from aether_infra.kubernetes.constructs.resource import AddObject, KubernetesResource
 from aether_infra.kubernetes.names import (
     CLIENT_LABEL,
@@ -16,7 +17,6 @@ from aether_infra.kubernetes.names import (
     node_labels,
 )
 from aether_infra.terraform.addresses import Port
-from aether_infra.terraform.arguments import as_reference, is_unknown
 
 
 def add_services(add: AddObject, cluster: AetherCluster) -> list[KubernetesResource]:

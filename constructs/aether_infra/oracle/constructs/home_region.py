@@ -10,8 +10,8 @@ import jsii
 from cdktf import Annotations, Aspects, IAspect, TerraformProvider
 from constructs import Construct, IConstruct
 
+from aether_infra.cluster.tokens import contains_unknown
 from aether_infra.oracle.bindings.provider import OciProvider
-from aether_infra.terraform.strings import contains_unknown
 from aether_infra.terraform.tree import stack_of
 
 

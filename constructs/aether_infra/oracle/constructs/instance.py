@@ -9,8 +9,8 @@ from constructs import Construct
 
 from aether_infra.cluster.api_keys import insert_key_list
 from aether_infra.cluster.machine import Machine, cloud_config
-from aether_infra.cluster.names import contains_token
 from aether_infra.cluster.scripts import read_script, strip_comments
+from aether_infra.cluster.tokens import contains_token
 from aether_infra.oracle.bindings.core_volume import CoreVolume
 from aether_infra.oracle.bindings.data_oci_core_images import DataOciCoreImages
 from aether_infra.oracle.config import attachment_type

@@ -10,8 +10,8 @@ from typing import Any, Final, TypeAlias, Unpack
 from cdktf import Fn, Token
 from constructs import Construct
 
-from aether_infra.cluster.names import contains_token
 from aether_infra.cluster.networks import ANYWHERE
+from aether_infra.cluster.tokens import contains_token, is_unknown
 from aether_infra.config.keys import check_of
 from aether_infra.oracle.bindings.core_default_security_list import CoreDefaultSecurityList
 from aether_infra.oracle.bindings.core_internet_gateway import CoreInternetGateway
@@ -29,7 +29,7 @@ from aether_infra.oracle.bindings.data_oci_core_vcn import DataOciCoreVcn
 from aether_infra.oracle.config import DEFAULTS, OracleConfig
 from aether_infra.oracle.constructs.compartment import Compartment
 from aether_infra.oracle.constructs.logs import Logs
-from aether_infra.terraform.arguments import check_argument, is_unknown
+from aether_infra.terraform.arguments import check_argument
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.pinning import pin_value

@@ -12,6 +12,7 @@ from constructs import Construct
 
 from aether_infra.cluster.markers import MANAGEMENT
 from aether_infra.cluster.networks import ANYWHERE
+from aether_infra.cluster.tokens import is_unknown
 from aether_infra.config.cluster_facts import Exposure
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
 from aether_infra.kubernetes.constructs.managed import PoolSpec, highest_version, look_up, plan_node_pools
@@ -44,7 +45,7 @@ from aether_infra.oracle.constructs.protection import pin_attachment_type
 from aether_infra.oracle.constructs.registry import Registry
 from aether_infra.oracle.constructs.security_group import SecurityGroup
 from aether_infra.terraform.addresses import Port, find_internal_port
-from aether_infra.terraform.arguments import find_item_problems, find_references, is_unknown, to_operand
+from aether_infra.terraform.arguments import find_item_problems, find_references, to_operand
 from aether_infra.terraform.cloud_cluster import find_cidr_problems
 from aether_infra.terraform.cluster_construct import ClusterArguments, ClusterConstruct, ComputeType
 from aether_infra.terraform.pinning import pin_address_type

@@ -8,15 +8,15 @@ from typing import Any, Final, Literal, TypeAlias
 from cdktf import Annotations, ITerraformIterator, TerraformResourceLifecycle, Token
 from constructs import Construct
 
-from aether_infra.cluster.names import contains_token
 from aether_infra.cluster.networks import ANYWHERE
+from aether_infra.cluster.tokens import contains_token, is_unknown
 from aether_infra.oracle.bindings.core_network_security_group import CoreNetworkSecurityGroup
 from aether_infra.oracle.bindings.core_network_security_group_security_rule import (
     CoreNetworkSecurityGroupSecurityRule as Rule,
 )
 from aether_infra.oracle.constructs.compartment import Compartment
 from aether_infra.oracle.constructs.network import AnyNetwork
-from aether_infra.terraform.arguments import find_references, is_unknown, iterate_list, reject
+from aether_infra.terraform.arguments import find_references, iterate_list, reject
 from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.replacement import defer_deletion
 

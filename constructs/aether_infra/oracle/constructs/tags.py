@@ -9,8 +9,8 @@ from cdktf import TerraformResource, Token
 from constructs import Construct
 
 from aether_infra.cluster.tags import CLUSTER, MANAGER
+from aether_infra.cluster.tokens import as_reference, is_unknown
 from aether_infra.oracle.config import MAX_TAGS
-from aether_infra.terraform.arguments import as_reference, is_unknown
 from aether_infra.terraform.tags import merge_tags
 from aether_infra.terraform.unknown_maps import split_map
 
