@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from vm_scripts import run_script
 
-from aether_infra.cluster.scripts import read_script, strip_comments
+from aether_infra.cluster.scripts import read_script, render_template, strip_comments
 
 
 @pytest.mark.parametrize("script", ["azure/identity.sh", "gcp/metadata.sh", "oracle/instance.sh"])
@@ -30,3 +30,18 @@ def test_only_single_line_secrets_become_variables(
     )
     assert result.stdout == printed
     assert (result.returncode == 0) is bool(printed)
+
+
+def test_a_template_inserts_values_literally() -> None:
+    script = render_template(
+        "gcp/deployed/health.sh.in", check=r"echo @NODE_PORT@ \1", health_port=1, node_port=2
+    )
+    assert script.startswith("until echo @NODE_PORT@ \\1; do\n    sleep 5\n")
+
+
+def test_every_template_starts_with_a_description_that_has_no_code() -> None:
+    paths = list((Path(__file__).parents[2] / "constructs").glob("*/*/deployed/*.in"))
+    assert paths
+    for path in paths:
+        description = path.read_text("utf-8").partition("\n\n")[0]
+        assert all(line.startswith("# ") for line in description.splitlines()), path

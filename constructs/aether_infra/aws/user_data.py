@@ -11,6 +11,7 @@ import zlib
 from typing import Final
 
 from aether_infra.cluster.machine import start_commands
+from aether_infra.cluster.scripts import render_template
 
 MAX_USER_DATA_BYTES: Final = 16 * 1024
 """Source: https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html (as of 2026-12)."""
@@ -23,22 +24,7 @@ MAX_SETTINGS_BYTES: Final = 16 * 1024
 """The part that is reserved for the cluster's own settings, when compressed. It must never shrink."""
 
 INSTALLER: Final = "aether-install.service"
-_INSTALLER_UNIT: Final = """\
-[Unit]
-Description=Install Aether
-Wants=network-online.target
-After=network-online.target
-StartLimitIntervalSec=0
-[Service]
-ExecStart=/bin/sh -eu /etc/aether/install.sh
-Restart=on-failure
-RestartSec=10
-[Install]
-WantedBy=multi-user.target
-"""
-_READ_COMMANDS: Final = (
-    'import json, sys; print(*json.load(sys.stdin)["mainSteps"][0]["inputs"]["runCommand"], sep="\\n")'
-)
+_INSTALLER_UNIT: Final = render_template("aws/deployed/aether-install.service.in")
 
 
 def read_document(name: str, region: str) -> str:
@@ -48,12 +34,7 @@ def read_document(name: str, region: str) -> str:
 
 def worker_user_data(document_name: str, region: str) -> str:
     """The cloud-config of a worker: a service that runs an SSM document, and retries until the node is installed."""
-    script = f"""\
-systemctl is-enabled --quiet aether.service && exit
-document=$({read_document(document_name, region)})
-commands=$(printf %s "$document" | python3 -c '{_READ_COMMANDS}')
-eval "$commands"
-"""
+    script = render_template("aws/deployed/install.sh.in", read_document=read_document(document_name, region))
     files = {"/etc/aether/install.sh": script, f"/etc/systemd/system/{INSTALLER}": _INSTALLER_UNIT}
     document = {
         "write_files": [{"path": path, "content": content} for path, content in files.items()],

@@ -16,7 +16,7 @@ from typing import Any, Final, Literal
 from attrs import field, frozen
 
 from aether_infra.cluster.cluster import DATA_PATH, STOP_TIMEOUT_SECONDS, AetherCluster, vm_start_command
-from aether_infra.cluster.scripts import read_script, strip_comments, strip_python_comments
+from aether_infra.cluster.scripts import read_script, render_template, strip_comments, strip_python_comments
 from aether_infra.cluster.secrets_script import PRINT_VARIABLE
 
 CONFIG_DIRECTORY: Final = "/etc/aether"
@@ -26,18 +26,7 @@ UNIT_DIRECTORY: Final = "/etc/systemd/system"
 HOST_PROGRAM: Final = f"{CONFIG_DIRECTORY}/machine.sh"
 SUPERVISOR: Final = f"{CONFIG_DIRECTORY}/supervisor.sh"
 _WRITTEN: Final = f"{CONFIG_DIRECTORY}/written"
-_DOWNLOAD: Final = """\
-download() {
-    file=$1 mark="# $2"
-    shift 2
-    grep -qsx "$mark" "$file" && return
-    "$@" | base64 -d | gzip -d >"$file.part"
-    printf '\\n%s\\n' "$mark" >>"$file.part"
-    sync "$file.part"
-    mv "$file.part" "$file"
-}
-"""
-"""`download FILE VERSION COMMAND…`. A VM keeps each version, because its user data may outlive the stored copy."""
+_DOWNLOAD: Final = render_template("cluster/deployed/download.sh.in")
 _CONTAINER_OPTIONS: Final = (
     "--network=host",
     "--user=1000:1000",
@@ -47,23 +36,7 @@ _CONTAINER_OPTIONS: Final = (
     "--security-opt=no-new-privileges",
     "--ulimit=nofile=65536:65536",
 )
-_VARIABLE_ARGUMENTS: Final = """\
-    load_environment
-    for _name in $_variables; do
-        eval "_value=\\$$_name"
-        unset "$_name"
-        set -- "$@" "--env=$_name=$_value"
-    done
-"""
-"""Turns the container's variables into arguments, so that the engine's client does not have them in its environment."""
-_EXPORT_VARIABLES: Final = """\
-    for _file in /run/aether/variable-*; do
-        [ -f "$_file" ] || continue
-        _value=$(cat "$_file"; echo .)
-        export "${_value%.}"
-        set -- "$@" "--env=${_file#*/variable-}"
-    done
-"""
+_EXPORT_VARIABLES: Final = render_template("cluster/deployed/export-variables.sh.in")
 
 
 @frozen(kw_only=True)
@@ -307,7 +280,6 @@ def _log_options(machine: Machine) -> str:
 
 
 def _container_script(machine: Machine) -> str:
-    """The command that starts the container. While `docker run` waits for its logging driver, it ignores SIGTERM."""
     executable, *arguments = machine.command or ("",)
     entry_point = f"--entrypoint {quote(executable)} " if executable else ""
     words = [quote(each) for each in arguments]
@@ -317,37 +289,25 @@ def _container_script(machine: Machine) -> str:
     if machine.engine == "podman":
         # A shutdown stops Podman's default slice at once, which would kill the node while it drains.
         options.append("--cgroup-parent=system.slice")
-    return (
-        "start_container() (\n"
-        f"{_VARIABLE_ARGUMENTS}"
-        f"{_EXPORT_VARIABLES if PRINT_VARIABLE in machine.secrets_script else ''}"
-        f'    timeout -s KILL 90 "$ENGINE" run "$@" {join(options)} {entry_point}"$IMAGE" {" ".join(words)}\n'
-        ")\n"
+    return render_template(
+        "cluster/deployed/container.sh.in",
+        export_variables=_EXPORT_VARIABLES if PRINT_VARIABLE in machine.secrets_script else "",
+        options=join(options),
+        entry_point=entry_point,
+        arguments=" ".join(words),
     )
 
 
 def _unit(machine: Machine) -> str:
-    """The service. `After` also makes the container stop before its disk, and Java exits with 143 after SIGTERM."""
     engine = " docker.service" if machine.engine == "docker" else ""
     download = f"ExecStartPre=/bin/sh -eu {CONFIG_DIRECTORY}/download.sh\n" if machine.downloads else ""
-    return f"""\
-[Unit]
-Description=Aether
-Wants=network-online.target
-After=network-online.target var-lib-aether-data.mount{engine}
-StartLimitIntervalSec=0
-[Service]
-{download}ExecStartPre=/bin/sh {HOST_PROGRAM} prepare
-ExecStart=/bin/sh {HOST_PROGRAM} run
-ExecStop=-/bin/sh {HOST_PROGRAM} stop
-SuccessExitStatus=143
-Restart=always
-RestartSec=5
-TimeoutStartSec=infinity
-TimeoutStopSec={machine.stop_timeout_seconds + 30}
-[Install]
-WantedBy=multi-user.target
-"""
+    return render_template(
+        "cluster/deployed/aether.service.in",
+        engine=engine,
+        download=download,
+        host_program=HOST_PROGRAM,
+        stop_seconds=machine.stop_timeout_seconds + 30,
+    )
 
 
 def _file(path: str, content: str, permissions: str) -> dict[str, str]:

@@ -18,6 +18,15 @@ def read_script(name: str, package: str = "aether_infra.cluster") -> str:
     return files(package).joinpath(name).read_text(encoding="utf-8")
 
 
+def render_template(path: str, **values: object) -> str:
+    """Fill in a template such as `aws/deployed/log-in.sh.in`: the argument `name` replaces each `@NAME@`.
+
+    The first paragraph describes the template, and is left out. The rest is deployed as it is, including its layout.
+    """
+    template = read_script(path, "aether_infra").partition("\n\n")[2]
+    return re.sub(r"@([A-Z_]+)@", lambda found: str(values[found[1].lower()]), template)
+
+
 def strip_comments(script: str) -> str:
     """Remove comments, indentation and blank lines from a shell script.
 

@@ -6,16 +6,9 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
 from aether_infra.cluster.api_keys import KEY_VARIABLES
+from aether_infra.cluster.scripts import render_template
 
-PRINT_VARIABLE: Final = """\
-print_variable() {
-    if [ "$(printf %s "$1" | wc -l)" = 0 ]; then
-        printf '%s\\n' "$1"
-    else
-        printf %s "$1" >"/run/aether/variable-${1%%=*}"
-    fi
-}"""
-"""A shell function that passes `NAME=value` to the container. Its environment file cannot hold several lines."""
+PRINT_VARIABLE: Final = render_template("cluster/deployed/print-variable.sh.in").rstrip()
 
 
 def secrets_script(

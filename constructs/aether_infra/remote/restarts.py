@@ -11,6 +11,7 @@ from attrs import frozen
 
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.machine import CONFIG_DIRECTORY, SERVICE
+from aether_infra.cluster.scripts import render_template
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.nodes import Inventory, PlatformNode
 from aether_infra.remote.polling import wait_until
@@ -68,13 +69,12 @@ class SystemdRestarter(Restarter):
 
     def _run_gated(self, node: PlatformNode, command: str) -> None:
         probe = "true" if node.role == "manager" else shlex.join(AetherCluster(name="any").joined_command)
-        gate = f"""\
-. {CONFIG_DIRECTORY}/settings.sh
-deadline=$(($(date +%s) + {JOIN_SECONDS}))
-until "$ENGINE" exec aether {probe} 2>/dev/null; do
-    if [ "$(date +%s)" -ge "$deadline" ]; then echo "it has not rejoined after {JOIN_SECONDS} seconds"; exit 0; fi
-    sleep 3
-done"""
+        gate = render_template(
+            "cluster/deployed/wait-until-joined.sh.in",
+            config_directory=CONFIG_DIRECTORY,
+            join_seconds=JOIN_SECONDS,
+            probe=probe,
+        ).rstrip()
         self._run_checked(node, f"{command}\n{gate}")
 
     def _run_checked(self, node: PlatformNode, script: str, action: str = "restarting") -> None:

@@ -13,6 +13,7 @@ from constructs import Construct
 
 from aether_infra.cluster.cluster import AetherCluster, vm_start_command
 from aether_infra.cluster.machine import Machine, list_programs, node_machine
+from aether_infra.cluster.scripts import render_template
 from aether_infra.cluster.secrets_script import PRINT_VARIABLE
 from aether_infra.cluster.tokens import TOKEN, contains_unknown
 from aether_infra.errors import UsageError
@@ -104,9 +105,8 @@ def _loop(entries: UnknownMap, body: str) -> str:
     """A shell loop that sets `$entry` to each `key=value`. Base64 needs no escaping in shell, JSON or YAML."""
     words = entries.each('base64encode("${k}=${v}")')
     joined = to_token(f'join(" ", {words})')
-    # The dot keeps the shell from removing trailing newlines.
-    decode = 'entry=$(echo "$entry" | base64 -d; echo .)\n    entry=${entry%.}'
-    return f"{PRINT_VARIABLE}\nfor entry in {joined}; do\n    {decode}\n    {body}\ndone"
+    loop = render_template("cluster/deployed/for-each-entry.sh.in", entries=joined, body=body).rstrip()
+    return f"{PRINT_VARIABLE}\n{loop}"
 
 
 def _escape_tokens(scope: Construct, id_: str, value: str) -> str:

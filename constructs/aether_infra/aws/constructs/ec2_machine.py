@@ -13,38 +13,16 @@ from aether_infra.aws.constructs.secrets import NodeSecrets
 from aether_infra.aws.regions import ECR_REGION
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.machine import Machine
-from aether_infra.cluster.scripts import read_script, strip_comments
+from aether_infra.cluster.scripts import read_script, render_template, strip_comments
 from aether_infra.cluster.secrets_script import PRINT_VARIABLE, own_variables
 from aether_infra.config.cloud import ShutdownConfig
 from aether_infra.terraform.unknown_maps import split_map
 from aether_infra.terraform.user_data import describe_node_vm, read_unknown_secrets
 
-READ_METADATA: Final = """\
-service=http://169.254.169.254/latest
-token=$(curl -sSf -m 10 -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 60' "$service/api/token")
-metadata() {
-    curl -sSf -m 10 -H "X-aws-ec2-metadata-token: $token" "$service/meta-data/$1"
-}
-"""
-CORE_NODE_ID: Final = f"""{READ_METADATA}\
-id=$(metadata tags/instance/aether-node-id)
-echo "NODE_ID=$id"
-"""
-WORKER_NODE_ID: Final = f"""{READ_METADATA}\
-id=$(metadata tags/instance/aether-node-id || {{ [ $? = 22 ] && metadata instance-id; }})
-echo "NODE_ID=$id"
-"""
-"""The runtime manager tags its workers with a node id. Those of an Auto Scaling group use their instance id.
-
-curl exits with 22 after an HTTP error, such as that for a missing tag, but not after a timeout."""
-LOG_IN: Final = f"""\
-registry=$(. /etc/aether/settings.sh; echo "${{IMAGE%%/*}}")
-region=$(echo "$registry" | {ECR_REGION})
-if [ -n "$region" ]; then
-    aws ecr get-login-password --region "$region" |
-        docker login --username AWS --password-stdin "$registry"
-fi
-"""
+READ_METADATA: Final = render_template("aws/deployed/metadata.sh.in")
+CORE_NODE_ID: Final = READ_METADATA + render_template("aws/deployed/core-node-id.sh.in")
+WORKER_NODE_ID: Final = READ_METADATA + render_template("aws/deployed/worker-node-id.sh.in")
+LOG_IN: Final = render_template("aws/deployed/log-in.sh.in", ecr_region=ECR_REGION)
 
 
 def describe_machine(

@@ -21,7 +21,7 @@ from aether_infra.cluster.machine import (
     cloud_config,
     cloud_config_document,
 )
-from aether_infra.cluster.scripts import read_script, shorten_python, strip_python_comments
+from aether_infra.cluster.scripts import read_script, render_template, shorten_python, strip_python_comments
 from aether_infra.cluster.tokens import contains_unknown
 from aether_infra.digitalocean.archive import pack, unpack_script
 from aether_infra.digitalocean.deployed import exchange
@@ -35,39 +35,16 @@ GZIP_HEADER: Final = "Content-Type: application/gzip\nContent-Transfer-Encoding:
 """User data must be text, but cloud-init decompresses a MIME message. Source: `DECOMP_TYPES` in
 https://github.com/canonical/cloud-init/blob/22.4.2/cloudinit/user_data.py."""
 UNPACK: Final = f"{CONFIG_DIRECTORY}/unpack.py"
-EXCHANGE_UNIT: Final = f"""\
-[Unit]
-Description=Addresses and keys of the Aether nodes
-Wants=network-online.target
-After=network-online.target
-Before={SERVICE}
-StartLimitIntervalSec=0
-[Service]
-ExecStart=/usr/bin/python3 {CONFIG_DIRECTORY}/exchange.py serve
-Restart=always
-RestartSec=5
-[Install]
-WantedBy=multi-user.target
-"""
-LEAVE_UNIT: Final = f"""\
-[Unit]
-Description=Shut down only while all other core nodes are ready
-# also the order of a shutdown: this stops before the node does
-After={SERVICE}
-[Service]
-Type=oneshot
-RemainAfterExit=yes
-ExecStart=/bin/true
-ExecStop=-/usr/bin/python3 {CONFIG_DIRECTORY}/exchange.py leave
-TimeoutStopSec={exchange.LEAVE_SECONDS + 60}
-[Install]
-WantedBy=multi-user.target
-"""
-BLOCK_METADATA: Final = """\
-iptables -w -C OUTPUT -d 169.254.169.254 -m owner --uid-owner 1000 -j REJECT 2>/dev/null ||
-    iptables -w -I OUTPUT -d 169.254.169.254 -m owner --uid-owner 1000 -j REJECT
-"""
-"""Keeps the container from reading the user data, which may contain registry credentials."""
+EXCHANGE_UNIT: Final = render_template(
+    "digitalocean/deployed/aether-exchange.service.in", service=SERVICE, config_directory=CONFIG_DIRECTORY
+)
+LEAVE_UNIT: Final = render_template(
+    "digitalocean/deployed/aether-leave.service.in",
+    service=SERVICE,
+    config_directory=CONFIG_DIRECTORY,
+    stop_seconds=exchange.LEAVE_SECONDS + 60,
+)
+BLOCK_METADATA: Final = render_template("digitalocean/deployed/block-metadata.sh.in")
 
 
 def exchange_script() -> str:

@@ -15,6 +15,7 @@ from typing import Any, ClassVar, Final
 
 from attrs import field, frozen
 
+from aether_infra.cluster.scripts import render_template
 from aether_infra.cluster.tags import CLUSTER, is_manager_worker
 from aether_infra.digitalocean.deployed.exchange import INTERVAL_SECONDS, METADATA, PORT
 from aether_infra.kubernetes.remote import access as kubernetes
@@ -41,33 +42,13 @@ from aether_infra.remote.tunnels import LOOPBACK, Tunnels
 
 DOCTL: Final = Executable("doctl", "https://docs.digitalocean.com/reference/doctl/how-to/install/")
 NO_KEYS: Final = "has no keys. See `journalctl --unit aether-exchange` on it"
-_CONNECT: Final = f"""\
-python3 - <<'END'
-import json, socket, sys, time
-from urllib.request import urlopen
-def exchange(entries):
-    address = urlopen("{METADATA}interfaces/private/0/ipv4/address", timeout=10).read().decode()
-    return json.load(urlopen(f"http://{{address}}:{PORT}/", json.dumps(entries).encode(), timeout=10))
-try:
-    keys = {{name: entry for name, entry in exchange({{}}).items() if name.isupper()}}
-except OSError:
-    keys = None
-if not keys:
-    sys.exit(socket.gethostname() + " {NO_KEYS}")
-"""
-"""Reads the keys from a Droplet's running service. Up to 0.8.0, any other use of its script erased its files."""
-READ_KEYS: Final = f"""{_CONNECT}\
-for name, (_, value) in keys.items():
-    print(name + "=" + value)
-END
-"""
-SHARE_KEYS: Final = f"""{_CONNECT}\
-version = max(int(time.time()), max(keys.values())[0] + 1)
-exchange({{name: [version, value] for name, value in %r.items()}})
-time.sleep({2 * INTERVAL_SECONDS + 2})
-END
-"""
-"""Passes keys to the service of one Droplet, then waits until the others have polled it."""
+_CONNECT: Final = render_template(
+    "digitalocean/deployed/fetch-keys.py.in", metadata=METADATA, port=PORT, no_keys=NO_KEYS
+)
+_PRINT: Final = render_template("digitalocean/deployed/print-keys.py.in")
+READ_KEYS: Final = f"python3 - <<'END'\n{_CONNECT}{_PRINT}END\n"
+_SHARE: Final = render_template("digitalocean/deployed/share-keys.py.in", seconds=2 * INTERVAL_SECONDS + 2)
+SHARE_KEYS: Final = f"python3 - <<'END'\n{_CONNECT}{_SHARE}END\n"
 LOCK_FILE: Final = f"/run/{LOCK}"
 LISTINGS: Final = {
     "digitalocean_kubernetes_cluster": "kubernetes cluster list",

@@ -7,6 +7,7 @@ from typing import Final
 
 from aether_infra.cluster.cluster import AetherCluster, TrafficCheck
 from aether_infra.cluster.machine import CONFIG_DIRECTORY, UNIT_DIRECTORY
+from aether_infra.cluster.scripts import render_template
 
 HEALTH_PORT: Final = 1000
 HEALTH_UNIT: Final = "aether-health.service"
@@ -26,17 +27,11 @@ def health_files(cluster: AetherCluster) -> dict[str, str]:
     Until then the VM is unhealthy, so the rolling update does not move on to the next core node.
     """
     check = join(["docker", "exec", "aether", *cluster.joined_command])
-    rule = f"-p tcp --dport {HEALTH_PORT} -j REDIRECT --to-ports {liveness_check(cluster).port}"
-    script = f"until {check}; do\n    sleep 5\ndone\niptables -w -t nat -A PREROUTING {rule}\n"
-    unit = f"""\
-[Unit]
-Description=Port for Google's health checks
-[Service]
-ExecStart=/bin/sh {CONFIG_DIRECTORY}/health.sh
-Type=oneshot
-RemainAfterExit=yes
-TimeoutStartSec=infinity
-[Install]
-WantedBy=multi-user.target
-"""
+    script = render_template(
+        "gcp/deployed/health.sh.in",
+        check=check,
+        health_port=HEALTH_PORT,
+        node_port=liveness_check(cluster).port,
+    )
+    unit = render_template("gcp/deployed/aether-health.service.in", config_directory=CONFIG_DIRECTORY)
     return {f"{CONFIG_DIRECTORY}/health.sh": script, f"{UNIT_DIRECTORY}/{HEALTH_UNIT}": unit}

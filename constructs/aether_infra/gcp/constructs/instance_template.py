@@ -17,7 +17,7 @@ from constructs import Construct
 
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.machine import Machine, cloud_config
-from aether_infra.cluster.scripts import read_script, strip_comments
+from aether_infra.cluster.scripts import read_script, render_template, strip_comments
 from aether_infra.gcp.constructs.identity import CLOUD_PLATFORM
 from aether_infra.gcp.constructs.registry import Registry
 from aether_infra.gcp.machine_types import disk_type, is_arm, supports_shielded_vm
@@ -36,13 +36,7 @@ METADATA: Final = {
 }
 SCRIPTS: Final = strip_comments(read_script("metadata.sh", "aether_infra.gcp.deployed"))
 """The shell functions with which a VM reads its metadata and secrets."""
-LOG_IN: Final = f"""\
-{SCRIPTS}
-registry=$(. /etc/aether/settings.sh; echo "${{IMAGE%%/*}}")
-case $registry in *.pkg.dev | *gcr.io)
-    access_token | docker login --username oauth2accesstoken --password-stdin "https://$registry" ;;
-esac
-"""
+LOG_IN: Final = SCRIPTS + "\n" + render_template("gcp/deployed/log-in.sh.in")
 SPOT: Final[dict[str, Any]] = {
     "provisioning_model": "SPOT",
     "preemptible": True,

@@ -11,6 +11,7 @@ from constructs import Construct
 
 from aether_infra.cluster.machine import cloud_config
 from aether_infra.cluster.networks import ANYWHERE
+from aether_infra.cluster.scripts import render_template
 from aether_infra.cluster.tags import CLUSTER, Role, node_tags
 from aether_infra.config.cloud import ScalingConfig
 from aether_infra.oracle.bindings.autoscaling_auto_scaling_configuration import (
@@ -75,8 +76,7 @@ https://docs.oracle.com/en-us/iaas/Content/General/Concepts/regions.htm#fault (a
 MIN_COOLDOWN_SECONDS: Final = 300
 """Source: https://registry.terraform.io/providers/oracle/oci/8.28.0/docs/resources/autoscaling_auto_scaling_configuration
 (as of 2026-11)."""
-NAME_SCRIPT: Final = """\
-name=$(curl -sSf -m 10 -H 'Authorization: Bearer Oracle' http://169.254.169.254/opc/v2/instance/displayName)"""
+NAME_SCRIPT: Final = render_template("oracle/deployed/read-name.sh.in").rstrip()
 CREATION_ONLY: Final = (
     "fault_domain",
     "is_pv_encryption_in_transit_enabled",
