@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import inspect
+import re
 import textwrap
 from collections.abc import Iterator
 from importlib import import_module
@@ -94,3 +95,13 @@ def test_each_compute_type_has_one_cluster_class(cloud: str) -> None:
     assert sorted((each.cloud, each.name, each.on_kubernetes) for each in declared if each) == sorted(
         (cloud, name, name == section.kubernetes) for name in keys_of(section)["compute"].check.choices
     )
+
+
+@pytest.mark.parametrize("cloud", SECTIONS)
+def test_no_attribute_is_set_before_the_constructor_of_the_base_class(cloud: str) -> None:
+    classes = {
+        base for each in list_components(cloud) for base in each.__mro__ if issubclass(base, Component)
+    }
+    for class_ in classes:
+        before = inspect.getsource(class_.__init__).partition("super().__init__")[0]
+        assert not re.search(r"self\.\w+(: .+)? = ", before), class_.__name__

@@ -312,6 +312,16 @@ class AwsConfig(CloudSection):
     """Private CIDR range for Kubernetes services. It must not overlap the VPC."""
 
     @property
+    def uses_spot(self) -> bool:
+        """Whether workers use spot capacity."""
+        return self.spot
+
+    @property
+    def response_timeout_seconds(self) -> int:
+        """How long the applications' load balancer waits for a response."""
+        return self.idle_timeout_seconds
+
+    @property
     def on_vms(self) -> bool:
         """Whether each node runs on its own EC2 instance."""
         return self.compute == "ec2"

@@ -263,6 +263,11 @@ class AzureConfig(CloudSection):
     maintenance: MaintenanceWindow = key(compute="aks")
 
     @property
+    def uses_spot(self) -> bool:
+        """Whether workers use spot capacity."""
+        return self.spot
+
+    @property
     def response_timeout_seconds(self) -> int:
         """`idle_timeout_seconds`, as Azure rounds it."""
         return round_idle_timeout(self.idle_timeout_seconds)

@@ -89,7 +89,7 @@ def _draw_workers(diagram: Diagram, section: CloudSection, cluster: AetherCluste
     if not cluster.max_workers:
         return []
     label = describe_workers(cluster)
-    if getattr(section, "spot", False):
+    if section.uses_spot:
         label += "\non spot capacity"
     diagram.arrows.append(Arrow(WORKERS, CORE, f"{cluster.ports.cluster}"))
     return [Box("workers", label, section.icons.get(section.compute, ""))]

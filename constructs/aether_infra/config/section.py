@@ -162,7 +162,7 @@ class CloudSection(Table):
     def _workers_key(self) -> str:
         if self.min_nodes > self.core_nodes:
             return self.path("min_nodes")
-        if getattr(self, "spot", False):
+        if self.uses_spot:
             return self.path("spot")
         if self.config.raw_value("cloud.scaling"):
             return "cloud.scaling"
@@ -180,9 +180,14 @@ class CloudSection(Table):
         return max(self.max_nodes, self.reserved_nodes)
 
     @property
+    def uses_spot(self) -> bool:
+        """Whether workers use spot capacity."""
+        return False
+
+    @property
     def response_timeout_seconds(self) -> int:
         """How long the applications' load balancer waits for a response."""
-        return getattr(self, "idle_timeout_seconds", IDLE_TIMEOUT_SECONDS)
+        return IDLE_TIMEOUT_SECONDS
 
     @property
     def vm_memory_mib(self) -> int | None:
@@ -273,7 +278,7 @@ class CloudSection(Table):
     @property
     def account(self) -> str:
         """The account or project; empty if the file does not specify one."""
-        return str(getattr(self, self.account_key, ""))
+        return str(getattr(self, self.account_key)) if self.account_key else ""
 
     def conflicts(self, other: Self) -> Iterator[Problem]:
         """Yield the conflicts with another cluster in the same account."""

@@ -156,6 +156,11 @@ class DigitaloceanConfig(CloudSection):
     """Existing project for the resources. Default: a new one is created."""
 
     @property
+    def response_timeout_seconds(self) -> int:
+        """How long the applications' load balancer waits for a response."""
+        return self.idle_timeout_seconds
+
+    @property
     def vm_memory_mib(self) -> int | None:
         """Total memory of a Droplet; None for an unknown size."""
         return droplet_memory_mib(self.droplet_size)

@@ -251,6 +251,16 @@ class GcpConfig(CloudSection):
     """Whether to enable VPC Flow Logs for the subnet."""
 
     @property
+    def uses_spot(self) -> bool:
+        """Whether workers use spot capacity."""
+        return self.spot
+
+    @property
+    def response_timeout_seconds(self) -> int:
+        """How long the applications' load balancer waits for a response."""
+        return self.idle_timeout_seconds
+
+    @property
     def architecture(self) -> Architecture:
         """CPU architecture of the nodes."""
         return "arm64" if machine_types.is_arm(self.machine_type) else "x86_64"

@@ -205,6 +205,16 @@ class OracleConfig(CloudSection):
     """SSH public key for the VMs' administrator. Default: none."""
 
     @property
+    def uses_spot(self) -> bool:
+        """Whether workers use spot capacity."""
+        return self.spot
+
+    @property
+    def response_timeout_seconds(self) -> int:
+        """How long the applications' load balancer waits for a response."""
+        return self.idle_timeout_seconds
+
+    @property
     def architecture(self) -> Architecture:
         """CPU architecture of the nodes."""
         return "arm64" if is_arm(self.shape) else "x86_64"

@@ -244,7 +244,7 @@ class Preflight(Generic[Section]):
 
     def workers(self, size: Any) -> list[Capacity]:
         """Return the capacity of the on-demand workers that run outside Kubernetes."""
-        if self.section.in_kubernetes or getattr(self.section, "spot", False):
+        if self.section.in_kubernetes or self.section.uses_spot:
             return []
         section = self.section
         return [

@@ -66,7 +66,7 @@ class CloudCluster(ClusterConstruct):
 
     def _find_own_warnings(self, facts: ClusterFacts) -> Iterator[Problem]:
         """A file's warning about plain HTTP names the key for a certificate, which is not always an argument."""
-        if facts.exposure.is_public and getattr(self, "application_url", "").startswith("http:"):
+        if facts.exposure.is_public and self._cluster_details.application_url.startswith("http:"):
             hint = "terminate TLS on the load balancer, or in front of it"
             yield Problem(facts.path("allowed_cidrs"), "exposes the applications over plain HTTP", hint)
 

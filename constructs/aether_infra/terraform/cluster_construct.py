@@ -25,6 +25,7 @@ from aether_infra.cluster.releases import is_upstream_image, release_of_image
 from aether_infra.cluster.sizes import MIN_HEAP_MIB, heap_for_memory
 from aether_infra.cluster.tokens import TOKEN, contains_token, is_unknown
 from aether_infra.compat.deprecated import ClusterConstructShims
+from aether_infra.compat.subclasses import read_former_details, read_former_timeout
 from aether_infra.config.checks import ENV_REFERENCE, VARIABLE_NAME
 from aether_infra.config.cloud import REQUEST_LIMIT
 from aether_infra.config.cluster_facts import ClusterFacts, Exposure
@@ -68,6 +69,20 @@ UNFINISHED: Final = ComputeType("terraform", "cluster_construct", on_kubernetes=
 """What the output of a direct subclass says until it calls `_finish`, as in version 0.6.0."""
 
 
+@frozen(kw_only=True)
+class ClusterDetails:
+    """What the warnings and the CLI need to know about the resources that a subclass has created."""
+
+    application_url: str = ""
+    management_url: str = ""
+    zone_count: int = 0
+    """Number of zones that the core nodes are spread over; 0 if unknown."""
+    namespace: str = SHARED_DEFAULTS.kubernetes.namespace
+    """The nodes' Kubernetes namespace."""
+    log_group: str = ""
+    """Where the nodes log, if the CLI cannot tell from the cluster's own resources."""
+
+
 class ClusterArguments(MetaArguments, total=False):
     """The arguments that a cluster passes on to `ClusterConstruct`, for type checkers."""
 
@@ -92,6 +107,7 @@ class ClusterConstruct(Component, ClusterConstructShims):
         heap_mib: maximum Java heap of a node, in MiB. On Kubernetes, it is an argument of `AetherWorkload`.
         secrets: the subclass's `secrets` argument.
         problems: the problems with the subclass's arguments, so that one error lists them all.
+        response_timeout_seconds: how long the subclass's load balancer waits for a response; 0 if unknown.
         cluster: the Aether cluster, for settings that have no argument. It replaces `heap_mib`, `name`, the
             node counts and `application_port`.
         name: name of the cluster; default: `id_`.
@@ -119,7 +135,8 @@ class ClusterConstruct(Component, ClusterConstructShims):
         ValueError: an argument is invalid, or another cluster in the stack has the same name.
     """
 
-    # A subclass declares `_COMPUTE_TYPE`, creates its resources, and then calls `_finish`.
+    # A subclass declares `_COMPUTE_TYPE`, creates its resources, describes them with `_record_exposure` and
+    # `_record_details`, and then calls `_finish`.
 
     _COMPUTE_TYPE: ClassVar[ComputeType] = ComputeType("", "", on_kubernetes=True)
     """The default is for subclasses outside this package. It selects the most lenient validation."""
@@ -129,12 +146,6 @@ class ClusterConstruct(Component, ClusterConstructShims):
     """None derives the heap from the VM's memory."""
     _exposure = Exposure()
     """Who can reach the cluster. A subclass calls `_record_exposure`."""
-    _namespace_name = SHARED_DEFAULTS.kubernetes.namespace
-    """The nodes' Kubernetes namespace. A subclass that has the argument sets it."""
-    _idle_timeout_seconds = 0
-    """How long the load balancer waits for a response. A subclass that knows it sets it before `__init__`."""
-    _log_group = ""
-    """Where the nodes log, if the CLI cannot tell from the cluster's own resources."""
 
     @validated(extends=Component)
     def __init__(  # noqa: PLR0917 - subclasses inherit only the keyword arguments
@@ -145,6 +156,7 @@ class ClusterConstruct(Component, ClusterConstructShims):
         heap_mib: int | None = None,
         secrets: Mapping[str, str] | None = None,
         problems: Iterable[str] = (),
+        response_timeout_seconds: int = 0,
         *,
         cluster: AetherCluster | None = None,
         name: str | None = None,
@@ -176,12 +188,7 @@ class ClusterConstruct(Component, ClusterConstructShims):
                 *problems,
             ]
         )
-        self.image = image
-        self._given_cluster = cluster
-        self._has_heap_argument = heap_mib is not None
-        self._has_node_arguments = bool(environment or settings or java_options or max_concurrent_requests)
-        self._secret_references = secrets or {}
-        self.cluster = cluster or AetherCluster.for_image(
+        nodes = cluster or AetherCluster.for_image(
             image,
             name or original_id(scope, id_),
             (CORE_NODES[0] if core_nodes is None else core_nodes, min_nodes, max_nodes),
@@ -189,13 +196,21 @@ class ClusterConstruct(Component, ClusterConstructShims):
             heap_mib or self._DEFAULT_HEAP_MIB,
             retiring_nodes=retiring_nodes or 0,
         )
-        self.cluster = self.cluster.behind_load_balancer(self._idle_timeout_seconds)
-        if self._has_node_arguments:
-            self.cluster = _add_node_arguments(self.cluster, environment or {}, settings or {}, java_options)
+        nodes = nodes.behind_load_balancer(read_former_timeout(self, default=response_timeout_seconds))
+        has_node_arguments = bool(environment or settings or java_options or max_concurrent_requests)
+        if has_node_arguments:
+            nodes = _add_node_arguments(nodes, environment or {}, settings or {}, java_options)
         if max_concurrent_requests:
-            self.cluster = evolve(self.cluster, max_concurrent_requests=int(max_concurrent_requests))
-        reject(self._check_node_arguments(settings or {}, java_options))
+            nodes = evolve(nodes, max_concurrent_requests=int(max_concurrent_requests))
+        reject(self._check_node_arguments(nodes, image, secrets or {}, settings or {}, java_options))
         super().__init__(scope, id_, **meta)
+        self.cluster = nodes
+        self.image = image
+        self._given_cluster = cluster
+        self._has_heap_argument = heap_mib is not None
+        self._has_node_arguments = has_node_arguments
+        self._secret_references = secrets or {}
+        self._recorded_details = ClusterDetails()
         record_summary(
             self, self.cluster, image, self._secret_references, runs_nodes=self._COMPUTE_TYPE.runs_nodes
         )
@@ -205,14 +220,20 @@ class ClusterConstruct(Component, ClusterConstructShims):
         if not self._COMPUTE_TYPE.cloud:  # A subclass outside this package may never call `_finish`.
             self._add_output(UNFINISHED)
 
+    @classmethod
     def _check_node_arguments(
-        self, settings: Mapping[str, Mapping[str, Any]], java_options: str
+        cls,
+        cluster: AetherCluster,
+        image: str,
+        references: Mapping[str, str],
+        settings: Mapping[str, Mapping[str, Any]],
+        java_options: str,
     ) -> Iterator[str]:
         """Apply the rules of `aether.toml` to the arguments that configure the nodes."""
-        if self.cluster.max_concurrent_requests and is_upstream_image(self.image):
+        if cluster.max_concurrent_requests and is_upstream_image(image):
             yield f"max_concurrent_requests {NEEDS_PROXY}; {BUILD_IMAGE}"
-        variables, unknown_variables = split_map(self.cluster.variables)
-        secrets, unknown_secrets = split_map(self._secret_references)
+        variables, unknown_variables = split_map(cluster.variables)
+        secrets, unknown_secrets = split_map(references)
         for name in variables:
             if not re.fullmatch(VARIABLE_NAME, name):
                 yield f"environment has the key {name!r}: use letters, digits and _, and do not start with a digit"
@@ -220,7 +241,7 @@ class ClusterConstruct(Component, ClusterConstructShims):
                 yield f"{name} is in both environment and secrets: remove it from one"
         names = {*variables, *secrets, *RESERVED_VARIABLES}
         # Pods and unknown maps can define variables that are not visible here.
-        if self._COMPUTE_TYPE.on_kubernetes or unknown_variables or unknown_secrets:
+        if cls._COMPUTE_TYPE.on_kubernetes or unknown_variables or unknown_secrets:
             names |= set(re.findall(ENV_REFERENCE, repr(settings)))
         if "cloud" in settings:
             yield "settings must not have the table cloud: use the construct's arguments"
@@ -267,15 +288,20 @@ class ClusterConstruct(Component, ClusterConstructShims):
             given.setdefault("allowed_cidrs", [ANYWHERE])
         self._exposure = evolve(self._exposure, **given)
 
+    def _record_details(self, **details: Any) -> None:
+        """Record fields of `ClusterDetails`, such as `application_url`."""
+        self._recorded_details = evolve(self._recorded_details, **details)
+
     @property
-    def _zone_count(self) -> int:
-        """Number of zones that the core nodes are spread over; 0 if unknown."""
-        return len(getattr(self, "zones", ()))
+    def _cluster_details(self) -> ClusterDetails:
+        recorded = self._recorded_details
+        return evolve(recorded, **read_former_details(self, recorded.zone_count))
 
     def _warn(self) -> None:
         """Add the warnings of `validate` as annotations."""
         if isinstance(self._stack, ClusterStack):  # Those of a file are printed with the names of its keys.
             return
+        details = self._cluster_details
         facts = ClusterFacts(
             cloud=self._COMPUTE_TYPE.cloud,
             compute=self._COMPUTE_TYPE.name,
@@ -283,10 +309,8 @@ class ClusterConstruct(Component, ClusterConstructShims):
             image=known_image(self.image),
             has_version=self._given_cluster is not None and not release_of_image(self.image),
             secrets=split_map(self._secret_references)[0],
-            zone_count=self._zone_count,
-            exposure=evolve(
-                self._exposure, encrypts_management=getattr(self, "management_url", "").startswith("https:")
-            ),
+            zone_count=details.zone_count,
+            exposure=evolve(self._exposure, encrypts_management=details.management_url.startswith("https:")),
         )
         annotate(self, facts, [*self._find_own_warnings(facts), *_warn_of_unknown_tag(facts)])
 
@@ -338,6 +362,7 @@ class ClusterConstruct(Component, ClusterConstructShims):
         if self._output:
             self._stack.node.try_remove_child(self._output.node.id)
         cluster = self.cluster
+        details = self._cluster_details
         secrets = self._list_own_secrets()
         value = {
             "aether_infra": 1,  # the version of this format
@@ -347,15 +372,15 @@ class ClusterConstruct(Component, ClusterConstructShims):
             "release": cluster.release.name,
             "core_nodes": cluster.core_nodes,
             "min_nodes": cluster.min_nodes,
-            "log_group": self._log_group,
+            "log_group": details.log_group,
             "ports": {"management": cluster.ports.management, "application": cluster.ports.application},
-            "application_url": getattr(self, "application_url", ""),
-            "management_url": getattr(self, "management_url", ""),
+            "application_url": details.application_url,
+            "management_url": details.management_url,
             "secrets": {name: secrets[name] for name in (API_KEYS, API_KEY, CLIENT_KEY) if name in secrets},
             "resources": resource_addresses(self, *parts),
         }
         if compute.on_kubernetes:
-            value["namespace"] = self._namespace_name
+            value["namespace"] = details.namespace
         id_ = f"aether_cluster_{cluster.name.replace('-', '_')}"
         if self._stack.node.try_find_child(id_):
             id_ += f"_{self.node.addr[-8:]}"

@@ -164,7 +164,8 @@ class Component(Construct):
         constructs = [each for each in (*parts, network) if isinstance(each, Construct)]
         self._parts += constructs
         for part in constructs:
-            stacks = [stack_of(part), *getattr(part, "_other_stacks", ())]
+            indirect = part._other_stacks if isinstance(part, Component) else []  # noqa: SLF001
+            stacks = [stack_of(part), *indirect]
             self._other_stacks += [each for each in stacks if each not in (self._stack, *self._other_stacks)]
         if self._other_stacks:
             self._depend_on_stacks([self, *self._in_this_stack(*constructs)])
@@ -211,7 +212,7 @@ class Component(Construct):
             if isinstance(part, Component) and part._serves_any_provider(self):  # noqa: SLF001
                 continue
             other = _find_effective_provider(part)
-            free = getattr(part, "_FREE_SETTINGS", ())
+            free = part._FREE_SETTINGS if isinstance(part, Component) else ()  # noqa: SLF001
             if own and other and (settings := compare_providers(own, other, ignore=free)):
                 yield (
                     f"{part.node.path} must be in the same account and region as {self.node.path}, but the providers "

@@ -62,10 +62,11 @@ class ManagerConstruct(Component):
         allowed_cidrs: Sequence[str] = (),
         **meta: Unpack[MetaArguments],
     ) -> None:
-        self._is_in_stack_of_nodes = TerraformStack.of(nodes) is TerraformStack.of(scope)
-        if self._is_in_stack_of_nodes:
+        is_in_stack_of_nodes = TerraformStack.of(nodes) is TerraformStack.of(scope)
+        if is_in_stack_of_nodes:
             meta.setdefault("provider", provider_of(nodes))
         super().__init__(scope, id_, **meta)
+        self._is_in_stack_of_nodes = is_in_stack_of_nodes
         assign_role(self, MANAGER)
         self._add_output(nodes, port)
         self._image = image

@@ -61,6 +61,7 @@ class VmClusterConstruct(ClusterConstruct, VmClusterShims, Generic[InstanceT, Gr
         heap_mib: maximum Java heap of a node, in MiB; default: up to three quarters of the VM's memory.
         secrets: the subclass's `secrets` argument.
         problems: the problems with the subclass's arguments, so that one error lists them all.
+        response_timeout_seconds: how long the subclass's load balancer waits for a response; 0 if unknown.
         public: whether the load balancer has a public address.
         allowed_cidrs: CIDR ranges that can reach the applications; default: everyone if `public`, otherwise the
             cluster's network.
@@ -90,6 +91,7 @@ class VmClusterConstruct(ClusterConstruct, VmClusterShims, Generic[InstanceT, Gr
         heap_mib: int | None = None,
         secrets: Mapping[str, str] | None = None,
         problems: Iterable[str] = (),
+        response_timeout_seconds: int = 0,
         *,
         public: bool = False,
         allowed_cidrs: Sequence[str] | None = None,
@@ -103,7 +105,16 @@ class VmClusterConstruct(ClusterConstruct, VmClusterShims, Generic[InstanceT, Gr
             *find_cidr_problems(allowed_cidrs=allowed_cidrs, management_cidrs=management_cidrs),
             *problems,
         ]
-        super().__init__(scope, id_, image, heap_mib=heap_mib, secrets=secrets, problems=problems, **shared)
+        super().__init__(
+            scope,
+            id_,
+            image,
+            heap_mib=heap_mib,
+            secrets=secrets,
+            problems=problems,
+            response_timeout_seconds=response_timeout_seconds,
+            **shared,
+        )
         self._record_exposure(public=public, allowed_cidrs=allowed_cidrs, management_cidrs=management_cidrs)
         self.protect = protect
         self.core_instances: dict[str, InstanceT] = {}

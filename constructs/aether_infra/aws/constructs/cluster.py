@@ -128,7 +128,7 @@ class AwsCluster(CloudCluster):
         role_path: str | None = None,
         **shared: Unpack[ClusterArguments],
     ) -> None:
-        self._routing: dict[str, Any] = {
+        routing: dict[str, Any] = {
             "public": public,
             "allowed_cidrs": allowed_cidrs,
             "management_cidrs": management_cidrs,
@@ -144,17 +144,26 @@ class AwsCluster(CloudCluster):
         found = [
             *find_cidr_problems(allowed_cidrs=allowed_cidrs, management_cidrs=management_cidrs),
             *self._find_invalid_values(secrets or {}, listener_port, role_path),
-            *_find_routing_problems(self._routing),
+            *_find_routing_problems(routing),
             *_find_network_problems(networks),
             *problems,
         ]
         if alarm_topic_arn and not alarms:
             found.append("alarm_topic_arn has no effect with alarms=False: remove one of them")
-        if isinstance(load_balancer, LoadBalancer):
-            self._idle_timeout_seconds = load_balancer.idle_timeout_seconds
-        super().__init__(scope, id_, image, heap_mib=heap_mib, secrets=secrets, problems=found, **shared)
+        timeout = load_balancer.idle_timeout_seconds if isinstance(load_balancer, LoadBalancer) else 0
+        super().__init__(
+            scope,
+            id_,
+            image,
+            heap_mib=heap_mib,
+            secrets=secrets,
+            problems=found,
+            response_timeout_seconds=timeout,
+            **shared,
+        )
         self._claim_cluster_name()
         self._record_exposure(public=public, allowed_cidrs=allowed_cidrs, management_cidrs=management_cidrs)
+        self._routing = routing
         self._given_network = network
         self._given_parts = (load_balancer, host_name, registry)
         name = self.cluster.name
@@ -231,6 +240,7 @@ class AwsCluster(CloudCluster):
         )
         self.application_url = self.access.application_url
         self.management_url = self.access.management_url
+        self._record_details(application_url=self.application_url, management_url=self.management_url)
 
     def _start_after(self, *resources: TerraformResource) -> None:
         for node in self._first_nodes:
@@ -249,7 +259,7 @@ class AwsCluster(CloudCluster):
         """Use the given log group or create one, and add the nodes' secrets."""
         name = self.cluster.name
         logs = logs or Logs(self, "logs", name=f"/aether/{name}", kms_key_arn=self.kms_key_arn)
-        self._log_group = logs.name
+        self._record_details(log_group=logs.name)
         return logs, NodeSecrets(self, "secrets", name=name, given=secrets, kms_key_arn=self.kms_key_arn)
 
     def _add_private_domain(self, ttl_seconds: int) -> PrivateDomain:
@@ -289,10 +299,6 @@ class AwsCluster(CloudCluster):
             yield from find_value_problems("listener_port", listener_port, PORT)
         yield from find_key_problems(AwsConfig, role_path=role_path)
 
-    @property
-    def _zone_count(self) -> int:
-        return len(self.network.zones)
-
     def _pin_account(self) -> None:
         pin_account(self, "AWS account", f"{account_id(self)} ({region(self)})")
 
@@ -308,6 +314,7 @@ class AwsCluster(CloudCluster):
                 topic_arn=self._alarm_topic_arn,
             )
         configure_roles(self, permissions_boundary_arn=self.permissions_boundary_arn, path=self.role_path)
+        self._record_details(zone_count=len(self.network.zones))
         super()._finish(*self._given_parts, *parts, network=network or self._given_network)
 
 

@@ -122,7 +122,7 @@ class EksCluster(AwsCluster):
         problems = [*find_cidr_problems(authorized_cidrs=authorized_cidrs), *find_references(node_os=node_os)]
         super().__init__(scope, id_, image, secrets=secrets, problems=problems, **shared)
         self._record_exposure(authorized_cidrs=authorized_cidrs)
-        self.namespace = self._namespace_name = namespace
+        self.namespace = namespace
         self.autoscaled = autoscaler or self.cluster.can_grow
         self.log_retention_days = log_retention_days
         self.container_insights = container_insights
@@ -153,6 +153,7 @@ class EksCluster(AwsCluster):
         stored = secrets_in_aws(secrets or {})
         self._add_system_addons(read_secrets=bool(stored))
         self._add_pod_roles(stored)
+        self._record_details(namespace=namespace)
         self._finish()
 
     @property

@@ -95,8 +95,8 @@ class Network(Component):
         **meta: Unpack[MetaArguments],
     ) -> None:
         reject(find_references(zones=zones if isinstance(zones, float) else None, nat_gateways=nat_gateways))
-        self._listed_zones = [] if isinstance(zones, int) else list(zones)
-        zones = zones if isinstance(zones, int) else one_per_zone(self._listed_zones)
+        listed_zones = [] if isinstance(zones, int) else list(zones)
+        zones = zones if isinstance(zones, int) else one_per_zone(listed_zones)
         zone_count = zones if isinstance(zones, int) else len(zones)
         check_argument("cidr", cidr, check_of(AwsConfig, "vpc_cidr"))
         check_argument("zones", zone_count, number(MIN_ZONES, MAX_ZONES))
@@ -105,6 +105,7 @@ class Network(Component):
         if not internet_gateway and nat_gateways != 0:
             raise ValueError("nat_gateways must be 0 without an internet gateway")
         super().__init__(scope, id_, **meta)
+        self._listed_zones = listed_zones
         self.name = name or original_node(self).path
         self.cidr = cidr
         self.vpc = Vpc(

@@ -150,7 +150,6 @@ class AksCluster(AzureCluster):
     """
 
     _COMPUTE_TYPE = ComputeType("azure", "aks", on_kubernetes=True)
-    _idle_timeout_seconds = DEFAULTS.idle_timeout_seconds
 
     @validated(extends=ClusterConstruct, former_names={"system_machines": "system_nodes", "tier": "sku_tier"})
     def __init__(
@@ -201,7 +200,15 @@ class AksCluster(AzureCluster):
         ]
         if len(authorized_cidrs) > MAX_AUTHORIZED_NETWORKS:
             problems.append(f"authorized_cidrs must have at most {MAX_AUTHORIZED_NETWORKS} items")
-        super().__init__(scope, id_, image, secrets=secrets, problems=problems, **shared)
+        super().__init__(
+            scope,
+            id_,
+            image,
+            secrets=secrets,
+            problems=problems,
+            response_timeout_seconds=DEFAULTS.idle_timeout_seconds,
+            **shared,
+        )
         self._claim_cluster_name(resource_group)
         self._record_exposure(
             public=public,
@@ -213,7 +220,6 @@ class AksCluster(AzureCluster):
         self.namespace = namespace
         self.resource_group = resource_group
         self.protect = protect
-        self._namespace_name = namespace
         self._add_parts(network, registry, logs, zonal=bool(zones), source="containers")
         self.access = NodeAccess(
             self,
@@ -245,6 +251,12 @@ class AksCluster(AzureCluster):
         )
         self.pools = {spec.name: self._add_pool(spec, vm_size) for spec in user_pools}
         self.identity = self._add_node_identity(secrets or {})
+        # A subclass's own URL properties may not work before its constructor has ended.
+        self._record_details(
+            application_url=super().application_url,
+            management_url=super().management_url,
+            namespace=namespace,
+        )
         self._finish(resource_group, address, internal_address, registry, logs, network=network)
 
     def _describe_pools(self, zones: Sequence[str], *, host_encryption: bool) -> dict[str, Any]:

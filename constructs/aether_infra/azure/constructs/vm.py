@@ -163,8 +163,16 @@ class VmCluster(AzureCluster, VmClusterConstruct[VirtualMachine, LinuxVirtualMac
             *find_address_problems(address, internal_address, network, public=shared.get("public", False)),
             *_find_image_problems(vm_image),
         ]
-        self._idle_timeout_seconds = round_idle_timeout(idle_timeout_seconds)
-        super().__init__(scope, id_, image, heap_mib=heap_mib, secrets=secrets, problems=problems, **shared)
+        super().__init__(
+            scope,
+            id_,
+            image,
+            heap_mib=heap_mib,
+            secrets=secrets,
+            problems=problems,
+            response_timeout_seconds=round_idle_timeout(idle_timeout_seconds),
+            **shared,
+        )
         self._claim_cluster_name(resource_group)
         self._check_heap(memory_mib(vm_size or DEFAULT_VM_SIZE), "vm_size")
         self._data_volume_gib = data_volume_gib
@@ -195,6 +203,12 @@ class VmCluster(AzureCluster, VmClusterConstruct[VirtualMachine, LinuxVirtualMac
         self.interfaces = {node_id: self._add_interface(node_id) for node_id in self.cluster.node_ids}
         self._render_user_data()
         self._add_nodes()
+        # A subclass's own URL properties may not work before its constructor has ended.
+        self._record_details(
+            application_url=super().application_url,
+            management_url=super().management_url,
+            zone_count=len(self.zones),
+        )
         self._finish(resource_group, address, internal_address, registry, logs, network=network)
 
     def _add_secrets(self, given: Mapping[str, str] | None) -> NodeSecrets:

@@ -122,8 +122,9 @@ class DoksCluster(DigitaloceanCluster):
         problems = find_cidr_problems(
             allowed_cidrs=allowed_cidrs, management_cidrs=management_cidrs, authorized_cidrs=authorized_cidrs
         )
-        self._idle_timeout_seconds = idle_timeout_seconds
-        super().__init__(scope, id_, image, problems=problems, **shared)
+        super().__init__(
+            scope, id_, image, problems=problems, response_timeout_seconds=idle_timeout_seconds, **shared
+        )
         self._claim_cluster_name()
         self._record_exposure(
             public=public,
@@ -164,6 +165,7 @@ class DoksCluster(DigitaloceanCluster):
             registry=registry,
         )
         self.machines = self._add_pool(droplet_size)
+        self._record_details(application_url=self.application_url)
         self._finish(host_name, registry, network=network)
 
     def _add_control_plane(

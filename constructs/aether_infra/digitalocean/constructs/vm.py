@@ -125,8 +125,15 @@ class VmCluster(DigitaloceanCluster, VmClusterConstruct[Droplet, DropletAutoscal
         **shared: Unpack[VmArguments],
     ) -> None:
         problems = find_volume_problems(data_volume_gib)
-        self._idle_timeout_seconds = idle_timeout_seconds
-        super().__init__(scope, id_, image, heap_mib=heap_mib, problems=problems, **shared)
+        super().__init__(
+            scope,
+            id_,
+            image,
+            heap_mib=heap_mib,
+            problems=problems,
+            response_timeout_seconds=idle_timeout_seconds,
+            **shared,
+        )
         self._claim_cluster_name()
         self._check_heap(droplet_memory_mib(droplet_size), "droplet_size")
         cluster = self.cluster
@@ -168,6 +175,7 @@ class VmCluster(DigitaloceanCluster, VmClusterConstruct[Droplet, DropletAutoscal
         self._configure_health_check()
         self._warn_of_outdated_nodes()
         self._worker_settings = self._prepare_for_manager(managed=managed)
+        self._record_details(application_url=self.application_url)
         self._finish(host_name, registry, network=network)
 
     def _add_placeholder_key(self) -> str:

@@ -168,15 +168,16 @@ class GkeCluster(GoogleCluster):
             *_find_network_problems(network),
             *find_references(system_nodes=system_nodes),
         ]
-        if isinstance(load_balancer, LoadBalancer):
-            self._idle_timeout_seconds = load_balancer.idle_timeout_seconds
         if len(authorized_cidrs) > MAX_AUTHORIZED_NETWORKS:
             problems.append(f"authorized_cidrs must have at most {MAX_AUTHORIZED_NETWORKS} items")
-        super().__init__(scope, id_, image, secrets=secrets, problems=problems, **shared)
+        timeout = load_balancer.idle_timeout_seconds if isinstance(load_balancer, LoadBalancer) else 0
+        super().__init__(
+            scope, id_, image, secrets=secrets, problems=problems, response_timeout_seconds=timeout, **shared
+        )
         self._claim_cluster_name()
         self._record_exposure(public=public, allowed_cidrs=allowed_cidrs, authorized_cidrs=authorized_cidrs)
         self.protect = protect
-        self.namespace = self._namespace_name = namespace
+        self.namespace = namespace
         self.network = (
             network
             or internal_network(load_balancer)
@@ -200,6 +201,7 @@ class GkeCluster(GoogleCluster):
             self._allow_secrets(stored_secrets)
         specs = plan_node_pools(self, system_size=system_nodes, spot=spot, protect=protect)
         self.pools = {spec.name: self._add_pool(spec, vms) for spec in specs}
+        self._record_details(application_url=self.application_url, namespace=namespace)
         self._finish(load_balancer, registry, network=network)
 
     def _add_access(

@@ -161,9 +161,17 @@ class VmCluster(
                 load_balancer, network, shared.get("allowed_cidrs"), public=shared.get("public")
             ),
         ]
-        if isinstance(load_balancer, LoadBalancer):
-            self._idle_timeout_seconds = load_balancer.idle_timeout_seconds
-        super().__init__(scope, id_, image, heap_mib=heap_mib, secrets=secrets, problems=problems, **shared)
+        timeout = load_balancer.idle_timeout_seconds if isinstance(load_balancer, LoadBalancer) else 0
+        super().__init__(
+            scope,
+            id_,
+            image,
+            heap_mib=heap_mib,
+            secrets=secrets,
+            problems=problems,
+            response_timeout_seconds=timeout,
+            **shared,
+        )
         self._claim_cluster_name()
         self._check_heap(memory_mib(machine_type), "machine_type")
         self._check_port(load_balancer)
@@ -188,6 +196,11 @@ class VmCluster(
         joined = self._add_nodes()
         self.managed_groups = self._add_managed_groups() if self._has_managed_workers(managed=managed) else {}
         self._connect_load_balancers(backends, joined)
+        self._record_details(
+            application_url=self.application_url,
+            management_url=self.management_url,
+            zone_count=len(self.zones),
+        )
         self._finish(load_balancer, registry, network=network)
 
     @property

@@ -218,6 +218,7 @@ class AetherWorkload(ClusterConstruct):
                 scale_in_seconds=scale_in_seconds,
             )
             self._add_disruption_budget("worker", f"{WORKER_DEPLOYMENT}-pdb", "25%")
+        self._record_details(application_url=self.application_url)
         self._finish()
 
     def _add_namespace(self, namespace: str, tags: Mapping[str, str] | None) -> None:

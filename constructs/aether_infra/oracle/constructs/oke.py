@@ -170,7 +170,6 @@ class OkeCluster(OracleCluster):
             management_cidrs=management_cidrs,
             authorized_cidrs=authorized_cidrs,
         )
-        self._namespace_name = namespace
         self._given_shape = shape
         self.compartment = compartment
         self.protect = protect
@@ -195,6 +194,7 @@ class OkeCluster(OracleCluster):
         self._node_group = self.groups["nodes"]
         self._principal = ("any-user", nodes)
         self._add_addons(specs, self._allow_secrets(readable_secret_ids))
+        self._record_details(application_url=self.application_url, namespace=namespace)
         self._finish(compartment, host_name, logs, self.registry, network=self.network)
 
     def _allow_secrets(self, secret_ids: Sequence[str]) -> list[str]:

@@ -171,8 +171,16 @@ class VmCluster(OracleCluster, VmClusterConstruct[CoreInstance, CoreInstancePool
             *find_references(zones=zones, first_address=first_address),
             *self._find_missing_subnets(network),
         ]
-        self._idle_timeout_seconds = idle_timeout_seconds
-        super().__init__(scope, id_, image, heap_mib=heap_mib, secrets=secrets, problems=problems, **shared)
+        super().__init__(
+            scope,
+            id_,
+            image,
+            heap_mib=heap_mib,
+            secrets=secrets,
+            problems=problems,
+            response_timeout_seconds=idle_timeout_seconds,
+            **shared,
+        )
         self._claim_cluster_name(compartment)
         is_known = shape.endswith(".Flex") and not Token.is_unresolved(memory_gib)
         self._check_heap(memory_gib * 1024 if is_known else None, "memory_gib")
@@ -202,6 +210,11 @@ class VmCluster(OracleCluster, VmClusterConstruct[CoreInstance, CoreInstancePool
         self._render_user_data(image_id)
         self._add_nodes()
         self._warn_of_outdated_nodes()
+        self._record_details(
+            application_url=self._find_url("application"),
+            management_url=self._find_url("management"),
+            zone_count=len(self.zones),
+        )
         self._finish(compartment, host_name, logs, registry, network=self.network)
 
     def _add_secrets(self, given: Mapping[str, str] | None) -> NodeSecrets:
@@ -284,14 +297,17 @@ class VmCluster(OracleCluster, VmClusterConstruct[CoreInstance, CoreInstancePool
     @property
     def application_url(self) -> str:
         """URL of the deployed applications; empty if they are not exposed."""
-        load_balancer = self.load_balancers.get("application")
-        return load_balancer.url if load_balancer else ""
+        return self._find_url("application")
 
     @property
     def management_url(self) -> str:
         """URL of the management API; empty without `management_cidrs`."""
-        load_balancer = self.load_balancers.get("management")
-        return f"{load_balancer.url}:{self.cluster.ports.management}" if load_balancer else ""
+        return self._find_url("management")
+
+    def _find_url(self, purpose: Port) -> str:
+        load_balancer = self.load_balancers.get(purpose)
+        port = f":{self.cluster.ports.management}" if purpose == "management" else ""
+        return f"{load_balancer.url}{port}" if load_balancer else ""
 
     def _describe_workers(self) -> dict[str, Any]:
         load_balancer = self.load_balancers.get("application")  # workers do not serve the management API
