@@ -15,6 +15,7 @@ import tomli_w
 from attrs import evolve, field, frozen
 
 from aether_infra.cluster.api_keys import KEY_VARIABLES
+from aether_infra.cluster.membership import quorum_of
 from aether_infra.cluster.proxy import MAX_LIMIT, Proxy
 from aether_infra.cluster.releases import DEFAULT_RELEASE, Release, release_of_image
 from aether_infra.cluster.supervisor import (
@@ -299,7 +300,7 @@ class AetherCluster(AetherClusterShims):
     @property
     def quorum(self) -> int:
         """Minimum number of healthy core nodes that the cluster needs."""
-        return self.core_nodes // 2 + 1
+        return quorum_of(self.core_nodes)
 
     def peers(self, hosts: Mapping[str, str]) -> str:
         """Format the peer list, which tells every node where the core nodes are.

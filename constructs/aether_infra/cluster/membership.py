@@ -8,6 +8,11 @@ from typing import Any, Self
 from attrs import frozen
 
 
+def quorum_of(core_nodes: int) -> int:
+    """The number of core nodes that a change needs: more than half of them."""
+    return core_nodes // 2 + 1
+
+
 @frozen
 class Membership:
     """The nodes of a cluster, as one of them sees them."""
@@ -47,7 +52,7 @@ class Membership:
     @property
     def quorum(self) -> int:
         """The number of core nodes that a change needs."""
-        return self.size // 2 + 1
+        return quorum_of(self.size)
 
     @property
     def has_quorum(self) -> bool:

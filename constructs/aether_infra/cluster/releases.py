@@ -40,8 +40,8 @@ class Release:
     """How long a restarted core node must wait, for the others to drop its previous process. If 0, core nodes
     can also start simultaneously."""
     fresh_ids: bool = False
-    """Whether the cluster rejects the id of a process that has stopped. Core nodes then run in slots: each
-    process gets a new id, and every update or repair restarts the whole cluster."""
+    """Whether core nodes run in slots: each process gets a new id, and every update or repair restarts the whole
+    cluster. The known releases do so unless their dialect has `reuses_ids`."""
     workers: bool = True
     """Whether workers can join."""
     workers_run_slices: bool = False
@@ -88,11 +88,10 @@ _PREVIEW: Final = Release(
     name="1.0-rc1",
     dialect=RC1,
     rejoin_seconds=25,
-    fresh_ids=True,
     draining=False,  # a drain terminates the process, and cannot be undone
     tested=False,
 )
-RELEASES: Final = (
+_LINES: Final = (
     Release(
         name="0.8",
         dialect=V0_8,
@@ -122,6 +121,7 @@ RELEASES: Final = (
     # Only Aether's own compute providers can admit a worker.
     evolve(_PREVIEW, name="1.0-rc4", dialect=RC4, rejoin_seconds=0, workers=False, strict_settings=True),
 )
+RELEASES: Final = tuple(evolve(line, fresh_ids=not line.dialect.reuses_ids) for line in _LINES)
 """Every release line, oldest first."""
 DEFAULT_RELEASE: Final = RELEASES[1]
 """Assumed if neither the image tag nor `cluster.version` specifies the version."""

@@ -198,7 +198,7 @@ def _warn_of_short_start(facts: ClusterFacts) -> Iterator[Problem]:
 def _warn_of_quorum_in_one_zone(facts: ClusterFacts) -> Iterator[Problem]:
     core = facts.cluster.core_nodes
     in_zone = ceil(core / facts.zone_count) if facts.zone_count else 0
-    if in_zone > core // 2:
+    if in_zone >= facts.cluster.quorum:
         message = (
             f"puts {in_zone} of {core} core nodes in one zone, so the cluster loses quorum if that zone fails"
         )

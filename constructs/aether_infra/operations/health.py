@@ -386,7 +386,7 @@ def _node_problems(api: ManagementApi, nodes: Membership) -> Iterator[str]:
     missing = [node for node in nodes.core if node not in nodes.connected]
     yield from (f"{node} is not connected to {nodes.observer}" for node in missing)
     present = len(nodes.core) - len(missing)
-    if present <= nodes.size // 2:
+    if present < nodes.quorum:
         yield f"there is no quorum: {present} of {nodes.size} core nodes connected"
     elif _has_lost_core_nodes(api, nodes):
         yield f"degraded: {present} of {nodes.size} core nodes run"

@@ -7,6 +7,7 @@ from itertools import pairwise
 from typing import Final
 
 from aether_infra.cluster.markers import PROTECTED_SINCE, RESTARTED_AT, RETIRING, SLOTS
+from aether_infra.cluster.membership import quorum_of
 from aether_infra.cluster.resource_types import argument_has_role, core_node_types, has_role
 from aether_infra.cluster.restart_policy import REPAIR_COMMAND
 from aether_infra.cluster.tags import SPOT_POOL, SYSTEM_POOL, find_pool_label
@@ -92,7 +93,7 @@ def _find_stops(nodes: list[ResourceChange]) -> Iterator[Finding]:
     """Yield a finding if the VMs or services of too many core nodes are deleted at once."""
     stopped = [each for each in nodes if each.deletes]
     left = len(nodes) - len(stopped)
-    quorum = len(nodes) // 2 + 1
+    quorum = quorum_of(len(nodes))
     if (stopped and left < quorum) or len(stopped) > 1:
         message = f"{len(stopped)} of {len(nodes)} core nodes stop at the same time, which leaves {left}"
         message += f"; the quorum is {quorum}" if left < quorum else f" for a quorum of {quorum}"

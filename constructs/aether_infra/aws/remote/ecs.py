@@ -10,6 +10,7 @@ from typing import Final
 from attrs import evolve, field, frozen
 
 from aether_infra.aws.remote.cli import AwsCli
+from aether_infra.cluster.membership import quorum_of
 from aether_infra.errors import KeyEdit, Remedy
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import AccessError, ExecutableError
@@ -170,7 +171,7 @@ class Tasks(Inventory):
         cluster = self.aws.cluster
         running = {arn for arn, task in self.listed.items() if task.last_status == "RUNNING"}
         names = [node.name for node in down if node.name in self.services and node.target not in running]
-        if not names or 2 * len(names) > cluster.core_nodes:
+        if not names or len(names) >= quorum_of(cluster.core_nodes):
             return []
         purpose = f"ECS replaces a lost task by itself. If the zone of {', '.join(names)} is down"
         if cluster.section is None:

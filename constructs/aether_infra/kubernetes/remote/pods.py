@@ -12,6 +12,7 @@ from typing import Final
 
 from attrs import field, frozen
 
+from aether_infra.cluster.membership import quorum_of
 from aether_infra.cluster.tags import CLUSTER, ROLE
 from aether_infra.errors import Remedy
 from aether_infra.kubernetes.names import MANAGER, STATEFUL_SET, core_pod_names
@@ -187,7 +188,7 @@ class Pods(Inventory):
             pod.metadata.name: pod for pod in pods if any(node.target == pod.metadata.uid for node in down)
         }
         remedies = list(filter(None, (found[name].find_remedy(recovery) for name in sorted(found))))
-        if 2 * len(remedies) > cluster.core_nodes:
+        if len(remedies) >= quorum_of(cluster.core_nodes):
             return [
                 Remedy(
                     "Most core nodes lack their host or volume. Delete no volume before you read",
