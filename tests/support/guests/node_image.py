@@ -14,7 +14,7 @@ from guests.guest import IMAGES
 from guests.network import Network
 
 NODE_JAR = os.environ.get("AETHER_NODE_JAR")
-FRUGAL_JAVA = "-XX:TieredStopAtLevel=1 -XX:-UseZGC -XX:+UseSerialGC"
+FRUGAL_JAVA = "-XX:TieredStopAtLevel=1 -XX:-UseZGC -XX:-UseG1GC -XX:+UseSerialGC"
 """Several guests share the host's CPUs."""
 LOG_UNTIL_EXIT = "-Dlog4j2.shutdownHookEnabled=false"
 """Log4j's shutdown hook races with Aether's, and would often drop the line that shows a graceful stop."""

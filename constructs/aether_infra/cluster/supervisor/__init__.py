@@ -21,7 +21,7 @@ from typing import Final
 
 from aether_infra.cluster.api_keys import JOIN_SCRIPT
 from aether_infra.cluster.dialects import ALPHA, Dialect
-from aether_infra.cluster.scripts import read_script, strip_comments
+from aether_infra.cluster.scripts import strip_comments
 from aether_infra.cluster.supervisor.api_variables import render_shell
 from aether_infra.cluster.supervisor.minify import minify_awk
 
