@@ -38,6 +38,7 @@ pytest_plugins = ["subprocess_fixtures"]
 
 ROOT = Path(__file__).parents[1]
 LONGEST = (
+    "kubernetes/test_real_pods.py",
     "provisioning/test_mistakes.py",
     "provisioning/test_remedies.py",
     "rollout/test_*.py",

@@ -34,7 +34,7 @@ def send_raw(node: Node, start: str) -> bytes:
 
 
 def ping(node: Node) -> int:
-    return node.get("/ping", port=node.application_port, timeout_seconds=60)[0]
+    return node.get(node.options.application_path, port=node.application_port, timeout_seconds=60)[0]
 
 
 class LimitedCluster(StressedCluster):

@@ -36,12 +36,10 @@ def scenario(subtests, tmp_path):
     return partial(run_steps, subtests, "real_cluster.py", stack, Step.START, Step.DEPLOY_PROBE)
 
 
-@pytest.mark.selected
 def test_each_recovery_once(scenario):
     scenario(OnNode("redeploy", 1), OnNode("recover", 2), Step.MIX_SDKS)
 
 
-@pytest.mark.selected
 def test_each_guarantee_about_workers_once(scenario):
     scenario(Step.WORKER, Step.SLOW_REQUEST, OnNode("split", 1))
 

@@ -22,7 +22,7 @@ from control_plane import wait_until
 from doc_pages import ROOT, blocks
 from real_pods.background import greet, traffic
 from real_pods.cluster import IMAGE, PodCluster, run_pod_cluster
-from real_terraform import TIMEOUT_SECONDS, find_mirror
+from real_terraform import TIMEOUT_SECONDS, assert_unchanged, find_mirror
 
 from aether_infra.kubernetes.constructs.resource import VERSION
 
@@ -119,11 +119,15 @@ def test_the_trial_survives_the_loss_of_a_pod_during_a_broken_update(cluster: Po
         wait_until(lambda: greet("127.0.0.1", key) == HTTPStatus.OK)
 
     working = FILE.read_text("utf-8")
+    volumes = {each.metadata.uid for each in cluster.core.list_persistent_volume().items}
     with traffic(*service):
         FILE.write_text(working.replace(IMAGE, "example.com/missing:1.0.0-alpha"), "utf-8")
         with until_interrupted(*DEPLOY, "--yes"):
             wait_until(
-                lambda: "missing" in cluster.core.read_namespaced_pod(LAST, "aether").spec.containers[0].image
+                lambda: (
+                    "missing" in cluster.core.read_namespaced_pod(LAST, "aether").spec.containers[0].image
+                ),
+                TIMEOUT_SECONDS,
             )
         cluster.core.delete_namespaced_pod(FIRST, "aether")
         wait_for_endpoints(cluster)
@@ -131,6 +135,8 @@ def test_the_trial_survives_the_loss_of_a_pod_during_a_broken_update(cluster: Po
         FILE.write_text(working, "utf-8")
         show(run_cli(*DEPLOY, "--yes"))
         recover(cluster, service)
+    assert {each.metadata.uid for each in cluster.core.list_persistent_volume().items} == volumes
+    assert_unchanged(Path("cdktf.out/stacks/kubernetes-workload"))
 
     run_cli("destroy", "--confirm", "trial")
     assert not cluster.core.list_pod_for_all_namespaces().items
