@@ -30,7 +30,6 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import Any
-from urllib.error import HTTPError
 
 from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP, blocking_nodes
 
@@ -55,7 +54,7 @@ class Exchange:
     """
 
     def __init__(self, root: str = "") -> None:
-        settings = json.loads(Path(root + SETTINGS).read_text(encoding="utf-8"))
+        settings = json.loads(Path(root + SETTINGS).read_bytes())
         self.node_id: str = settings["node_id"]
         """Empty on workers and the manager, which only poll."""
         self.node_ids: list[str] = settings["node_ids"]
@@ -137,8 +136,7 @@ def replace_file(path: Path, text: str) -> None:
 def read_metadata(path: str) -> str:
     """Read a value from the Droplet's metadata."""
     with urllib.request.urlopen(METADATA + path, timeout=5) as response:  # noqa: S310
-        text: str = response.read().decode()
-    return text
+        return bytes(response.read()).decode()
 
 
 def new_keys() -> dict[str, list[Any]]:
@@ -166,7 +164,7 @@ def probe(exchange: Exchange, node_id: str, path: str) -> object:
     try:
         with urllib.request.urlopen(f"http://{exchange.known[node_id][1]}{path}", timeout=3):
             return 200
-    except HTTPError as error:
+    except urllib.error.HTTPError as error:
         return error.code
     except (KeyError, OSError) as error:
         return type(getattr(error, "reason", error))
