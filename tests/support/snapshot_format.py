@@ -39,7 +39,7 @@ def _supervisors() -> dict[str, str]:
         for script in (cluster.start_command[2], vm_start_command(cluster)[2]):
             found |= {script: name, quote(script)[1:-1]: name}
     limited = AetherCluster(name="aether", max_concurrent_requests=1)
-    found[limited.start_command[2]] = "<supervisor with HAProxy>"
+    found[limited.start_command[2]] = found[vm_start_command(limited)[2]] = "<supervisor with HAProxy>"
     return found
 
 

@@ -449,7 +449,7 @@ class AetherCluster(AetherClusterShims):
 
 
 def vm_start_command(cluster: AetherCluster) -> list[str]:
-    """`start_command` without the code for Kubernetes. On Droplets, it shares its room with the settings."""
+    """`start_command` without the code for Kubernetes, which would take room from the settings elsewhere."""
     scripts = tuple(name for name in cluster.release.restart_policy.supervisor_scripts if name != POD_SCRIPT)
     return _supervisor_command(cluster, scripts)
 

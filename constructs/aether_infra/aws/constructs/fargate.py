@@ -44,7 +44,7 @@ from aether_infra.aws.constructs.task import (
 from aether_infra.aws.limits import SERVICE_SUBNETS, TASK_CONTAINERS
 from aether_infra.aws.relocation import RELOCATION_WARNING, find_relocation_problems
 from aether_infra.aws.sizes import FARGATE_SIZES, MAX_TASK_MIB, find_memory_problems
-from aether_infra.cluster.cluster import DATA_PATH, USER_ID, spread
+from aether_infra.cluster.cluster import DATA_PATH, USER_ID, spread, vm_start_command
 from aether_infra.cluster.sizes import heap_for_memory, least_memory_for_heap, memory_for_heap
 from aether_infra.cluster.tags import Role, node_tags
 from aether_infra.config.checks import number, string
@@ -517,7 +517,7 @@ class FargateCluster(AwsCluster):
     def _container(self, node_id: str | None, *, is_compact: bool = False) -> dict[str, Any]:
         """The container definition of a core node, or without `node_id` that of a worker."""
         cluster = self.cluster
-        command = cluster.start_command
+        command = vm_start_command(cluster)
         secrets = dict(self.secrets.references)
         if is_compact and self._stored_supervisor:
             command[2] = RUN_STORED_SUPERVISOR

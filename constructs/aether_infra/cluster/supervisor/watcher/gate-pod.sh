@@ -1,5 +1,5 @@
 # Decide whether a core node's pod is ready. A ready pod gets traffic, and lets Kubernetes stop the next one. From 1.37,
-# it replaces every outdated pod that is not ready. VMs do not get this file: see `LINE_MARKS`.
+# it replaces every outdated pod that is not ready. Only pods get this file: see `LINE_MARKS`.
 #
 # Reads: HEALTH_PORT INTERVAL_SECONDS MANAGEMENT_PORT REQUEST_TIMEOUT SLOT_REVISION core earlier has_joined is_core
 #   is_cut_off listed others own_host state
