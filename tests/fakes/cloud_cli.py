@@ -153,7 +153,11 @@ COMMANDS = {
     "kubectl create": {"--kubeconfig", "--context", "--namespace", "--filename", "--raw"},
     "kubectl delete statefulset": {"--kubeconfig", "--context", "--namespace", "--ignore-not-found"},
     "kubectl label": {"--kubeconfig", "--context", "--namespace", "--overwrite"},
-    "kubectl delete pod": {"-n", "--selector", "--kubeconfig", "--context", "--namespace", "--ignore-not-found"},
+    "kubectl delete node": set(),
+    "kubectl delete pod": {
+        "-n", "--selector", "--kubeconfig", "--context", "--namespace", "--ignore-not-found", "--force",
+    },
+    "kubectl delete pvc": {"-n", "--wait"},
     "kubectl config view": {"--kubeconfig", "--context", "--namespace", "--minify", "--output"},
     "kubectl delete persistentvolumeclaims": {"--kubeconfig", "--context", "--namespace", "--selector", "--timeout"},
     "kubectl get persistentvolumeclaims": {"--kubeconfig", "--context", "--namespace", "--selector", "--output"},

@@ -257,6 +257,8 @@ def world(platform: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ite
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("aether_infra.aws.remote.access.RECREATE_SECONDS", 0)
     monkeypatch.setattr("aether_infra.remote.polling.POLL_SECONDS", 0.5)
+    # One server responds for all nodes, so the others are listed but silent.
+    monkeypatch.setattr("aether_infra.operations.membership.ELECTION_SECONDS", 0)
     monkeypatch.setattr("aether_infra.provisioning.health.PAUSE_SECONDS", 1)
     monkeypatch.setenv("TF_CLI_ARGS_apply", "-parallelism=64")
     with ExitStack() as running:
