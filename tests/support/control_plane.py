@@ -71,7 +71,7 @@ def control_plane(
     """Run a control plane without nodes, and yield its kubeconfig file, which has the context `production`.
 
     If `controllers` names any, only those run, and no scheduler. Real hosts need another `address`, in a network
-    namespace without a way out.
+    namespace without a default route.
     """
     executables = check_executables()
     etcd, peer, api = (reserve_port() for _ in range(3))
