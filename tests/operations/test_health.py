@@ -251,8 +251,10 @@ def test_the_verdict_of_deploy_waits_longer_for_the_manager_and_then_fails(
         verdict.wait_until_healthy(Target().find())
 
 
+@pytest.mark.matrix
+@pytest.mark.parametrize(("before", "after"), [("", '"node-1"'), ('"node-3"', '"node-1", "node-3"')])
 def test_a_first_node_without_a_task_is_offered_another_zone(
-    deployed: Deployment, capsys: pytest.CaptureFixture[str]
+    deployed: Deployment, capsys: pytest.CaptureFixture[str], before: str, after: str
 ) -> None:
     tasks = [task("node-2", 2), task("node-3", 3)]
     deployed.create(
@@ -262,8 +264,9 @@ def test_a_first_node_without_a_task_is_offered_another_zone(
             "aws ecs describe-tasks": {"tasks": tasks},
             "down": [f"ecs:aether-shop_t{each}_t{each}-1" for each in (2, 3)],
         },
+        settings=f"relocated_nodes = [{before}]",
     )
     assert run(["status"]) == 1
     error = capsys.readouterr().err
     assert "node-1 is away" in error
-    assert error.endswith('set cloud.aws.relocated_nodes = ["node-1"]\n  $ aether-infra deploy\n')
+    assert error.endswith(f"set cloud.aws.relocated_nodes = [{after}]\n  $ aether-infra deploy\n")

@@ -9,6 +9,7 @@ from typing import Final
 
 from attrs import evolve, field, frozen
 
+from aether_infra.aws.config import AwsConfig
 from aether_infra.aws.remote.cli import AwsCli
 from aether_infra.cluster.membership import quorum_of
 from aether_infra.errors import KeyEdit, Remedy
@@ -174,9 +175,11 @@ class Tasks(Inventory):
         if not names or len(names) >= quorum_of(cluster.core_nodes):
             return []
         purpose = f"ECS replaces a lost task by itself. If the zone of {', '.join(names)} is down"
-        if cluster.section is None:
-            return [Remedy(f"{purpose}, pass relocated_nodes={names} to the cluster. See", [RECOVERY_PAGE])]
-        edit = KeyEdit(cluster.section.config.source, cluster.section.path("relocated_nodes"), names)
+        section = cluster.section
+        if not isinstance(section, AwsConfig):
+            return [Remedy(f"{purpose}, add {names} to relocated_nodes of the cluster. See", [RECOVERY_PAGE])]
+        relocated = sorted({*section.relocated_nodes, *names})
+        edit = KeyEdit(section.config.source, section.path("relocated_nodes"), relocated)
         return [Remedy(f"{purpose}, use another", [edit, cluster.command("deploy")])]
 
     def find_stuck_workers(self) -> list[str]:

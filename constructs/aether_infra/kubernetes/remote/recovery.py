@@ -24,6 +24,7 @@ VOLUME_ERROR: Final = re.compile(
 )
 """Messages of the scheduler's volume plugins, the attach controller and the kubelet."""
 FENCE: Final = "first terminate {} in your cloud, because two nodes must never run under one id. Then"
+SELECT_CONTEXT: Final = "(make sure that kubectl's current context is this cluster)"
 
 
 @frozen
@@ -69,7 +70,7 @@ class Recovery:
         for zone, hosts in self._lost_zones.items():
             if host in hosts and len(hosts) > 1:
                 return self._remove_zone(zone, delete_pod)
-        return Remedy(
+        return self._advise(
             f"{host}, the host of {pod}, does not respond. If it stays down, {FENCE.format('it')}",
             [self._api.command("delete", "node", host), delete_pod],
         )
@@ -77,7 +78,7 @@ class Recovery:
     def place_pod(self, pod: Metadata, scheduler_message: str) -> Remedy | None:
         """The remedy for a pending pod that waits for its volume, or for a zone that the spread constraint counts."""
         if VOLUME_ERROR.search(scheduler_message or self._read_last_warning(pod)):
-            return Remedy(
+            return self._advise(
                 f"{pod.name} cannot get its volume. If that is lost or its zone is down, give it an empty one. "
                 "It copies the applications from the other core nodes",
                 [
@@ -90,10 +91,14 @@ class Recovery:
         return None
 
     def _remove_zone(self, zone: str, *further_steps: str) -> Remedy:
-        return Remedy(
+        return self._advise(
             f"No host of zone {zone} responds. If it stays down, {FENCE.format('them')}",
             [self._api.command("delete", "node", *self._lost_zones[zone]), *further_steps],
         )
+
+    def _advise(self, purpose: str, commands: list[str]) -> Remedy:
+        """Pods and claims have the same names in every cluster, so the wrong context would delete another's."""
+        return Remedy(f"{purpose} {SELECT_CONTEXT}" if self._api.managed else purpose, commands)
 
     def _read_last_warning(self, pod: Metadata) -> str:
         command = f"get events --field-selector=involvedObject.uid={pod.uid},type=Warning"
