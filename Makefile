@@ -53,11 +53,17 @@ test-boot: setup .environments/guest/installed ## boot the user data of every VM
 test-previous: setup ## run the previous release's apps, documented programs and API tests against this version
 	python tools/previous_release.py -n auto $(ARGS)
 
-# Every test file that can use a real node reads NODE_JAR. Real nodes need the whole machine, so nothing runs in parallel.
+with_nodes = jar=$${AETHER_NODE_JAR:-$$(python tools/download_node.py .environments/aether)} && AETHER_NODE_JAR=$$jar
+# Every test file that can use a real node reads NODE_JAR.
+node_tests = $$(grep -rlw --include 'test_*.py' -e NODE_JAR -e AETHER_NODE_JAR tests/*/)
+
+.PHONY: test-selected
+test-selected: setup .environments/guest/installed ## test each guarantee once with real Aether nodes; downloads the JAR unless AETHER_NODE_JAR is set
+	$(with_nodes) $(pytest) -m selected -n 4 --dist loadgroup --durations 20 $(node_tests) $(ARGS)
+
 .PHONY: test-nodes
-test-nodes: setup .environments/guest/installed ## run the tests with real Aether nodes; downloads the JAR unless AETHER_NODE_JAR is set
-	jar=$${AETHER_NODE_JAR:-$$(python tools/download_node.py .environments/aether)} && \
-		AETHER_NODE_JAR=$$jar $(pytest) -m "" $$(grep -rlw --include 'test_*.py' -e NODE_JAR -e AETHER_NODE_JAR tests/*/) $(ARGS)
+test-nodes: setup .environments/guest/installed ## run all tests that can use real nodes, one at a time; takes hours
+	$(with_nodes) $(pytest) -m "" $(node_tests) $(ARGS)
 
 .PHONY: acceptance
 acceptance: setup ## deploy, test and destroy a cluster in your own account: make acceptance CLOUD=aws

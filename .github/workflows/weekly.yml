@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test-all, test-nodes]
+        target: [test-all, test-selected]
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:
@@ -23,7 +23,7 @@ jobs:
           fetch-depth: 0 # the upgrade tests run the code of earlier releases
       - uses: ./.github/actions/prepare
       - uses: actions/setup-java@v5
-        if: matrix.target == 'test-nodes'
+        if: matrix.target == 'test-selected'
         with:
           distribution: temurin
           java-version: "25" # the version that Aether needs

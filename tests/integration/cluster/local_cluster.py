@@ -823,7 +823,8 @@ def main(
     options.failures = []
     options.application_path = os.environ.get("AETHER_SLICE_PATH", "/ping")
     if options.jar and not options.application:
-        options.application, options.application_path = build_ping(options.logs), "/ping/you"
+        options.application = build_ping(options.logs, options.java.resolve(), options.jar)
+        options.application_path = "/ping/you"
     elif not options.application:
         options.application = options.logs / "hello.jar"
         with zipfile.ZipFile(options.application, "w") as jar:

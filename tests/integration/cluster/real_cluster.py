@@ -170,7 +170,7 @@ class RealCluster(Cluster):
 
         def executes(node: Node) -> bool:
             _, content = node.get(self.application_path, port=node.application_port)
-            return bool(content) and content["nodeId"] == node.id
+            return bool(content) and node.id in content.values()
 
         self.wait_for(f"{len(self.nodes)} nodes execute requests", lambda: all(map(executes, self.nodes)))
 

@@ -10,7 +10,7 @@ from functools import partial
 
 import pytest
 from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps, write_stack
-from steps import OnNode, Roll, Step
+from steps import OnNode, Outage, Roll, Step
 
 from aether_infra.aws.constructs.fargate import FargateCluster
 from aether_infra.cluster.releases import DEFAULT_RELEASE
@@ -37,11 +37,11 @@ def scenario(subtests, tmp_path):
 
 
 def test_each_recovery_once(scenario):
-    scenario(OnNode("redeploy", 1), OnNode("recover", 2), Step.MIX_SDKS)
+    scenario(OnNode("redeploy", 1), OnNode("recover", 2), Step.MIX_SDKS, Step.EXECUTE)
 
 
 def test_each_guarantee_about_workers_once(scenario):
-    scenario(Step.WORKER, Step.SLOW_REQUEST, OnNode("split", 1))
+    scenario(Step.WORKER, Step.SLOW_REQUEST, Outage(seconds=180), OnNode("split", 1))
 
 
 def test_a_worker_beside_a_cut_off_core_node_forms_no_second_quorum(scenario):

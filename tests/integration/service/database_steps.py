@@ -10,16 +10,34 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from local_cluster import Node, containers, log
+from probe_slice import DEMO_JAR, SLICES, compile_demo, write_jar
 from service_cluster import ServiceCluster, expect
 
+from aether_infra.applications.jars import Blueprint
 from aether_infra.operations.logs import Level, LevelFilter
 from aether_infra.remote.logs import LogEntry
 
 FAILOVER_SECONDS = 60
-VISIT = ("POST /visits", '{"name": "you"}')
 
 
 class DatabaseSteps(ServiceCluster):
+    visit = ("POST /visits", '{"name": "you"}')
+    slow_query = "GET /queries/second"
+
+    def deploy_without_sdk(self) -> None:
+        """Deploy the manual's migration with a slice that needs only `javac`. Later steps query through that."""
+        logs, project = self.options.logs, self.manual / "demo"
+        files = compile_demo(SLICES / "database/Hello.java", logs, self.options.jar)
+        scripts = {str(path.relative_to(project)): path.read_bytes() for path in project.glob("schema/*")}
+        instances = {"com.example:demo-hello:1.0.0": len(self.nodes)}
+        blueprint = logs / "blueprint.jar"
+        blueprint.write_bytes(Blueprint("com.example:demo:1.0.0", {}, scripts).with_slices(instances).jar)
+        expect(self.run_app("deploy", blueprint, write_jar(logs / DEMO_JAR, files)), 0)
+        self.visit, self.slow_query = ("GET /hello/0", None), "GET /hello/1"
+        for node in self.nodes:
+            expect(self.send(*self.visit, node=node), 200, '"you"')
+        self.assert_encrypted()
+
     def deploy_manual(self) -> tuple[int, str]:
         return self.run_app("deploy", *self.manual.glob("demo/target/*.jar"))
 
@@ -29,12 +47,15 @@ class DatabaseSteps(ServiceCluster):
         entries = [LogEntry(datetime.now(UTC), "node", line) for line in self.read_logs().splitlines()]
         shown = filter(LevelFilter(Level.WARN).accepts, entries)
         assert any("PKIX path building failed" in entry.text for entry in shown)
+        self.trust_database()
+
+    def trust_database(self) -> None:
         self.trusted.write_bytes(self.trusted.read_bytes() + self.database.ca.read_bytes())
 
     def migration(self) -> None:
         expect(self.deploy_manual(), 0)
         for number, node in enumerate(self.nodes, 1):
-            expect(self.send(*VISIT, node=node), 200, f'{{"id":{number}}}')
+            expect(self.send(*self.visit, node=node), 200, f'{{"id":{number}}}')
         self.assert_encrypted()
 
     def assert_encrypted(self) -> None:
@@ -70,7 +91,7 @@ class DatabaseSteps(ServiceCluster):
 
     def queries_work(self, node: Node) -> bool:
         """Whether more queries in a row succeed than the pool has connections."""
-        return all(self.send(*VISIT, node=node)[0] == 200 for _ in range(20))
+        return all(self.send(*self.visit, node=node)[0] == 200 for _ in range(20))
 
     def failover(self) -> None:
         """With full pools, and one client for each node, which finds the dead connections one at a time."""
@@ -103,7 +124,7 @@ class DatabaseSteps(ServiceCluster):
 
     def fill_pool(self, node: Node) -> None:
         with ThreadPoolExecutor(20) as clients:
-            for outcome in clients.map(lambda _: self.send("GET /queries/second", node=node), range(20)):
+            for outcome in clients.map(lambda _: self.send(self.slow_query, node=node), range(20)):
                 expect(outcome, 200)
         log(
             self.database.query(

@@ -1,6 +1,6 @@
 """A service on real nodes: the manual's database, the API keys, and each row of the table of Aether's features.
 
-It needs Debian's PostgreSQL, PgBouncer and HAProxy, Maven with Aether's SDK 1.0.0-alpha, openssl and iptables.
+It needs Debian's PostgreSQL, PgBouncer and HAProxy, Maven, openssl and iptables.
 An image in `AETHER_IMAGE_FILES` must have PgBouncer.
 """
 
@@ -17,6 +17,7 @@ import pytest
 from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps, write_stack
 from doc_pages import ROOT, blocks
 from service_steps import list_steps
+from steps import Step, Stress
 
 from aether_infra.aws.constructs.fargate import FargateCluster
 from aether_infra.cluster.releases import DEFAULT_RELEASE
@@ -50,14 +51,25 @@ def write_stacks(directory: Path) -> list[Path]:
     return paths
 
 
-def test_a_service_works_as_documented(subtests, tmp_path):
+@pytest.fixture
+def scenario(subtests, tmp_path):
     jar = tmp_path / "aether-node.jar"
     for script, *arguments in (("patch-netty.sh", NODE_JAR, jar), ("add-jdbc-driver.sh", jar)):
         subprocess.run(["sh", ROOT / "tools/node-image" / script, *arguments], check=True, timeout=500)
     database_manual.write_files(tmp_path / "manual")
+    return partial(run_steps, subtests, str(HERE / "run_service.py"), jar=str(jar))
+
+
+def test_the_manuals_settings_migrate_over_tls_and_survive_a_failover(scenario, tmp_path):
+    jdbc, _ = write_stacks(tmp_path)
+    scenario(jdbc, Stress("trust_database"), Step.START, Stress("deploy_without_sdk"), Stress("failover"))
+
+
+def test_a_service_works_as_documented(scenario, tmp_path):
+    """This one also needs Aether's SDK 1.0.0-alpha in Maven's local repository."""
     database_manual.write_files(tmp_path / "features")
     shutil.copytree(HERE / "slices", tmp_path / "features/demo/src", dirs_exist_ok=True)
     database_manual.build(tmp_path / "manual")
     database_manual.build(tmp_path / "features")
     jdbc, pgbouncer = write_stacks(tmp_path)
-    run_steps(subtests, str(HERE / "run_service.py"), jdbc, *list_steps(jdbc, pgbouncer), jar=str(jar))
+    scenario(jdbc, *list_steps(jdbc, pgbouncer))

@@ -1,0 +1,14 @@
+package demo;
+
+import org.pragmatica.lang.Promise;
+
+public interface Hello {
+    record Request(String name) {}
+    record Greeting(String message) {}
+
+    Promise<Greeting> greet(Request request);
+
+    static Hello hello() {
+        return _ -> Promise.success(new Greeting(String.valueOf(System.getenv("NODE_ID"))));
+    }
+}

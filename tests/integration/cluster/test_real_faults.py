@@ -1,0 +1,51 @@
+"""The availability benchmark's faults on real nodes: our checks make none worse, and `status` names each.
+
+It needs the benchmark's tools: see `benchmarks/README.md`.
+"""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+import pytest
+from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE
+
+from aether_infra.cluster.releases import DEFAULT_RELEASE
+from configs import ROOT
+
+pytestmark = [
+    *MARKS,
+    pytest.mark.skipif(NODE_RELEASE != DEFAULT_RELEASE, reason="needs a real 1.0.0-alpha in AETHER_NODE_JAR"),
+]
+ALERTS = {
+    "hung-data": "AetherStorageHung",
+    "full-tmp": "AetherTmpFull",
+    "overload-promise": "AetherApplicationPortBlocked",
+    "no-dns": "AetherDnsFailing",
+}
+
+
+def measure(faults, logs):
+    """The benchmark's row for each fault. Plain Aether loses its quorum within the 120 s of the overload."""
+    command = [sys.executable, ROOT / "benchmarks/availability.py", NODE_JAR, *faults, "--logs", logs]
+    command += ["--cluster=ours", "--seconds=120", "--recovery-seconds=600"]
+    command += ["--java-options=-XX:TieredStopAtLevel=1"]
+    table = subprocess.check_output(command, text=True, timeout=3500)
+    columns, _, *rows = (line.strip("| ").split(" | ") for line in table.splitlines())
+    return {fault: dict(zip(columns, row, strict=True)) for fault, row in zip(faults, rows, strict=True)}
+
+
+def test_each_fault_is_reported_and_none_gets_worse(subtests, tmp_path):
+    for fault, row in measure(["kill-watcher", *ALERTS], tmp_path).items():
+        with subtests.test(fault):
+            assert not row["whole"].startswith("not"), row
+            if fault in ALERTS:
+                assert row["`status`"].startswith("from"), row
+                assert f"{ALERTS[fault]} at" in row["alerts"], row
+            if fault != "no-dns":  # Without DNS, Aether itself drops nodes.
+                assert (row["restarts"], row["removed"]) == ("0", "0"), row
+                assert "lost" not in row["quorum"], row
+                assert row["failed writes"].startswith("0 of"), row
+            if fault not in {"no-dns", "overload-promise"}:
+                assert row["failed in all"].startswith("0 of"), row
