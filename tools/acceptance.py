@@ -13,6 +13,7 @@ import os
 import secrets
 import time
 import tomllib
+import urllib.error
 import urllib.request
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import redirect_stdout
@@ -72,6 +73,9 @@ def check_responses(url: str, key: str) -> None:
         try:
             with urllib.request.urlopen(request, timeout=10) as response:  # noqa: S310 - as above
                 problem = "" if b"Hello, acceptance" in response.read() else "unexpected response"
+        except urllib.error.HTTPError as error:
+            with error:
+                problem = str(error)
         except OSError as error:
             problem = str(error)
         correct = 0 if problem else correct + 1

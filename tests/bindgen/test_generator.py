@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import inspect
 import json
 import random
 import subprocess
@@ -263,9 +264,9 @@ def test_reserved_names_get_a_trailing_underscore() -> None:
 
 
 def test_descriptions_are_escaped_in_docstrings(every: ModuleType) -> None:
-    assert every.Widget.__doc__.split("\n")[2:4] == [
-        "    A widget with \"quotes\", a \\ and '''three''' of them. See `docs`; this text is long enough for more",
-        "    than one line of a docstring, which is what it is here for.",
+    assert inspect.getdoc(every.Widget).split("\n")[2:4] == [
+        "A widget with \"quotes\", a \\ and '''three''' of them. See `docs`; this text is long enough for more",
+        "than one line of a docstring, which is what it is here for.",
     ]
 
 

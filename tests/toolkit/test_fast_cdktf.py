@@ -16,6 +16,7 @@ def test_classes_are_defined_on_use() -> None:
     assert "MqBrokerLogs" not in vars(mq_broker)
     assert "MqBrokerLogs" in dir(mq_broker)
     assert "MqBrokerLogs" in str(get_type_hints(mq_broker.MqBroker.__init__)["logs"])
+    assert get_type_hints(mq_broker.MqBroker.user.fget)["return"] is mq_broker.MqBrokerUserList
     assert (
         inspect.getsource(mq_broker.MqBroker.put_logs)
         .lstrip()

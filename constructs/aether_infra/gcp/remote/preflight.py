@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator
 from operator import itemgetter
 from typing import ClassVar
+from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
 from aether_infra.cluster.tags import CLUSTER, ROLE
@@ -143,8 +144,12 @@ class GcpPreflight(Preflight[GcpConfig]):
         url = f"{RESOURCE_MANAGER}/v1/projects/{self.section.account}:testIamPermissions"
         headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
         body = json.dumps({"permissions": permissions}).encode()
-        with urlopen(Request(url, body, headers), timeout=30) as response:  # noqa: S310 - Google's API
-            return list(json.load(response).get("permissions", ()))
+        try:
+            with urlopen(Request(url, body, headers), timeout=30) as response:  # noqa: S310 - Google's API
+                return list(json.load(response).get("permissions", ()))
+        except HTTPError as error:
+            error.close()
+            raise
 
 
 def _usage(machine_type: str, disk_type: str, disk_gib: int) -> dict[str, int]:

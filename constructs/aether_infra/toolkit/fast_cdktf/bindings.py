@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import builtins
 import re
+import sys
 from collections.abc import Callable
 from functools import cached_property, partial
 from importlib import import_module
@@ -28,6 +29,8 @@ BODY: Final = r".*\n(?: +r?'''(?:[^'\\]++|\\[\s\S]|'(?!''))*+'''\n|[ )].*\n|\n)*
 """Matches the rest of a top-level statement: docstrings, indented lines and blank lines."""
 CLASS: Final = rf"(?m)^(?:@{BODY})*class (\w+){BODY}"
 SUBMODULE: Final = r"(?m)^from \. import (\w+)\n"
+SIGNATURE: Final = r"(?ms)^ +def \w+\(.*?:$"
+TYPE_NAME: Final = r'(?<=[\[ ])("?)(\w+)\1(?=[\]:, )])'
 TYPE_CHECKS: Final = r"type_hints = [\w.]+\((_typecheckingstub__\w+)\)((?:\n +check_type\(.*)+)"
 UNNEEDED: Final = (
     # `_inline_type_checks` replaces these.
@@ -101,7 +104,13 @@ class BindingsLoader(SourceFileLoader):
 
     def _compile_class(self, start: int, end: int) -> CodeType:
         source = re.sub(TYPE_CHECKS, self._inline_type_checks, self._source[start:end])
+        if sys.version_info >= (3, 14):
+            source = re.sub(SIGNATURE, lambda found: re.sub(TYPE_NAME, self._enclose_class, found[0]), source)
         return self._compile("\n" * self._source.count("\n", 0, start) + source)
+
+    def _enclose_class(self, name: re.Match[str]) -> str:
+        """Make `get_type_hints` evaluate a class's name. Python 3.14 looks up a bare name without `_Builtins`."""
+        return f'"({name[2]})"' if name[2] in self._classes else name[0]
 
     def _inline_type_checks(self, checks: re.Match[str]) -> str:
         """Evaluate an argument's type only if it is passed: evaluating all of them would define most classes."""
