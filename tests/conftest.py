@@ -41,6 +41,7 @@ ROOT = Path(__file__).parents[1]
 LONGEST = (
     "kubernetes/test_real_pods.py",
     "provisioning/test_mistakes.py",
+    "cli/test_deploy_and_destroy.py",
     "provisioning/test_remedies.py",
     "rollout/test_*.py",
     "vm/test_boot.py",
@@ -48,9 +49,13 @@ LONGEST = (
     "oracle/test_deployment.py",
     "gcp/test_deployment.py",
     "aws/test_terraform.py",
-    "cli/test_deploy_and_destroy.py",
     "kubernetes/test_deploy.py",
     "review/test_every_key.py",
+    "aws/test_team_stack.py",
+    "provisioning/test_released_states.py",
+    "provisioning/test_documented_mistakes.py",
+    "image/test_containers.py",
+    "kubernetes/test_updates.py",
 )
 CLUSTERS = ("cluster/test_running_clusters.py", "cluster/test_slots.py", "cluster/test_stressed_clusters.py")
 """Tests that run a cluster in real time. Many of them at once starve each other, so two workers start with all."""

@@ -214,11 +214,11 @@ def assert_deployments_ready(api: client.ApiClient, namespace: str) -> bool:
     ("example", "core_nodes"),
     [
         ("aws-eks-production", 5),
-        ("azure-production", 5),
-        ("digitalocean-production", 5),
+        pytest.param("azure-production", 5, marks=pytest.mark.weekly),
+        pytest.param("digitalocean-production", 5, marks=pytest.mark.weekly),
         ("gcp-manager", 3),
         pytest.param("gcp-production", 5, marks=pytest.mark.weekly),
-        ("oracle-production", 5),
+        pytest.param("oracle-production", 5, marks=pytest.mark.weekly),
     ],
 )
 def test_all_pods_start_and_a_second_plan_is_empty(

@@ -67,7 +67,7 @@ class Workspace:
         return " ".join(str(error.value).split())
 
 
-@pytest.mark.parametrize("build", [from_file, from_team])
+@pytest.mark.parametrize("build", [pytest.param(from_file, marks=pytest.mark.weekly), from_team])
 def test_a_restart_of_the_whole_cluster_needs_the_override(
     build: Callable[..., Document], tmp_path: Path, kubeconfig: Path
 ) -> None:

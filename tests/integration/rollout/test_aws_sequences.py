@@ -14,6 +14,8 @@ from emulated_platform import run_platform
 from real_terraform import assert_repeatable, assert_unchanged, terraform
 from update_sequences import Config, Operator, generate_steps
 
+from configs import weekly_except
+
 pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(3600)]
 RETRY = {"fargate": ["broken", "crash node-3", "again"], "ec2": ["interrupt node-2", "crash node-3", "again"]}
 """The first apply passes its check. Then ECS rolls the node back, or Terraform ends before it changes the node."""
@@ -21,7 +23,7 @@ OVERRIDE = ["crash node-3", "override"]
 DRIFT = ["drift node-1", "stop node-3", "again"]
 
 
-@pytest.fixture(scope="module", params=RETRY)
+@pytest.fixture(scope="module", params=weekly_except(["fargate"], RETRY))
 def deployed(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
     with run_platform(request.param, tmp_path_factory.mktemp(request.param)) as platform:
         yield Operator(platform)
@@ -42,7 +44,7 @@ def test_a_retry_an_override_and_drift_keep_the_quorum(
     platform = operator.platform
     operator.run(RETRY[platform.compute])
     operator.run(OVERRIDE)
-    if platform.compute == "fargate":  # Both compute types share the rest, so EC2 repeats it only weekly.
+    if platform.compute == "fargate":  # For EC2, the tests below cover the rest.
         operator.run(DRIFT)
         check_accepted_outage(operator, monkeypatch)
     assert_unchanged(platform.directory)
