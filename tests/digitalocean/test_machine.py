@@ -206,6 +206,7 @@ RESPONSES = {
     "unreachable": URLError(TimeoutError()),
     "hangs": TimeoutError(),
 }
+RESPONSES["outside"].close()  # Otherwise, Python 3.14 warns when it exits.
 
 
 @pytest.mark.matrix

@@ -78,7 +78,6 @@ def test_deploy_and_destroy_recover_from_a_first_apply_that_timed_out(
     assert_unchanged(STACK)
 
 
-@pytest.mark.weekly
 def test_a_trial_keeps_foreign_labels_and_leaves_nothing_after_a_failed_update(
     kubeconfig: Path, core: client.CoreV1Api, monkeypatch: pytest.MonkeyPatch
 ) -> None:
