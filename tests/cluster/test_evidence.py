@@ -117,6 +117,8 @@ def test_every_row_of_the_table_is_tested() -> None:
     assert TABLE.keys() == SITUATIONS.keys()
 
 
+# A Droplet's script has no room to close an error response, and leaves that to Python. Version 3.14 warns about it.
+@pytest.mark.filterwarnings("ignore:Implicitly cleaning up <HTTPError:ResourceWarning")
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     "row",

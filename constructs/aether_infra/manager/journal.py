@@ -117,6 +117,18 @@ class Scale:
     """Whether the controller adjusts the number to the load."""
 
 
+def _open_database(path: Path | str) -> sqlite3.Connection:
+    database = sqlite3.connect(path, timeout=2)
+    try:
+        database.execute("PRAGMA locking_mode = EXCLUSIVE")
+        database.execute("PRAGMA synchronous = FULL")
+        database.executescript(f"BEGIN EXCLUSIVE; {SCHEMA} COMMIT;")
+    except sqlite3.Error:
+        database.close()
+        raise
+    return database
+
+
 class Journal:
     """The journal of one manager. It is not thread-safe.
 
@@ -131,10 +143,7 @@ class Journal:
         self.writable = True
         """Whether the last write succeeded."""
         try:
-            self._database = sqlite3.connect(path, timeout=2)
-            self._database.execute("PRAGMA locking_mode = EXCLUSIVE")
-            self._database.execute("PRAGMA synchronous = FULL")
-            self._database.executescript(f"BEGIN EXCLUSIVE; {SCHEMA} COMMIT;")
+            self._database = _open_database(path)
         except sqlite3.Error as error:
             hint = ": another manager is using it" if "locked" in str(error) else ""
             raise JournalError(f"cannot open the journal {path}{hint} ({error})") from error
