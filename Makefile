@@ -59,7 +59,7 @@ node_tests = $$(grep -rlw --include 'test_*.py' -e NODE_JAR -e AETHER_NODE_JAR t
 
 .PHONY: test-selected
 test-selected: setup .environments/guest/installed ## test each guarantee once with real Aether nodes; downloads the JAR unless AETHER_NODE_JAR is set
-	$(with_nodes) $(pytest) -m selected -n 4 --dist loadgroup --durations 20 $(node_tests) $(ARGS)
+	$(with_nodes) $(pytest) -p selection --durations 20 $(ARGS)
 
 .PHONY: test-nodes
 test-nodes: setup .environments/guest/installed ## run all tests that can use real nodes, one at a time; takes hours

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import gc
 import os
-import tomllib
 from collections.abc import Callable, Iterator
 from functools import cache, partial
 from pathlib import Path
@@ -59,7 +58,6 @@ LONGEST = (
 )
 CLUSTERS = ("cluster/test_running_clusters.py", "cluster/test_slots.py", "cluster/test_stressed_clusters.py")
 """Tests that run a cluster in real time. Many of them at once starve each other, so two workers start with all."""
-SELECTION = tomllib.loads((ROOT / "tests/selection.toml").read_text("utf-8"))
 FURTHER_CONFIGS = CONFIGS.keys() - BASIC_EXAMPLES.values()
 _started_matrices: set[str] = set()
 
@@ -76,11 +74,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Mark the selection, and what `make test` leaves out: integration tests, further configurations and cases."""
-    for group, tests in SELECTION.items():
-        if item.nodeid in tests:
-            item.add_marker(pytest.mark.selected)
-            item.add_marker(pytest.mark.xdist_group(group))
+    """Mark what `make test` leaves out: integration tests, further configurations, and further cases of a matrix."""
     if item.path.is_relative_to(ROOT / "tests/integration"):
         item.add_marker(pytest.mark.slow)
     test, _, case = item.nodeid.removesuffix("]").partition("[")

@@ -110,9 +110,8 @@ def signal_process(node: Node, name: str, number: signal.Signals) -> Iterator[Is
     """Kill or freeze `java` or one of `PARTS`. The fault is over once that process is replaced or resumed."""
     process = find_process(node, name)
     assert process, f"{node.id} runs no {name}"
-    handle = os.pidfd_open(process)  # its id may be reused
     try:
-        signal.pidfd_send_signal(handle, number)
+        os.kill(process, number)
         yield (
             lambda: (
                 find_process(node, name) not in {process, None}
@@ -120,9 +119,9 @@ def signal_process(node: Node, name: str, number: signal.Signals) -> Iterator[Is
             )
         )
     finally:
-        with suppress(ProcessLookupError):
-            signal.pidfd_send_signal(handle, signal.SIGCONT)
-        os.close(handle)
+        if find_process(node, name) == process:  # Otherwise, another process may have its id by now.
+            with suppress(ProcessLookupError):
+                os.kill(process, signal.SIGCONT)
 
 
 def signal_follower(name: str, number: signal.Signals) -> Fault:

@@ -47,7 +47,9 @@ def test_writes_work_soon_after_two_core_nodes_return_to_a_cluster_with_a_worker
 
 
 def test_a_cluster_survives_crashes_and_restores_only_the_desired_applications(scenario, tmp_path):
-    stack = write_stack(AetherWorkload, tmp_path / "stack.json", release=RELEASE)
+    stack = write_stack(
+        AetherWorkload, tmp_path / "stack.json", release=RELEASE, java_options="-XX:TieredStopAtLevel=1"
+    )
     scenario(
         stack,
         Step.START,
