@@ -22,7 +22,8 @@ class GroupScheduling(LoadScopeScheduling):
 
 
 def pytest_load_initial_conftests(args: list[str]) -> None:
-    args[:0] = ["-m", "", f"--numprocesses={len(GROUPS)}", *GROUP_BY_TEST]
+    """The last value of an option counts, and the arguments include the default `-m` of `pyproject.toml`."""
+    args[:] = [f"--numprocesses={len(GROUPS)}", *args, "-m", "", *GROUP_BY_TEST]
 
 
 @pytest.hookimpl(wrapper=True)

@@ -25,7 +25,7 @@ ALERTS = {
     "no-dns": "AetherDnsFailing",
 }
 RELOAD_FAILURES = 5
-"""Also without a fault, Aether can reload an instance five minutes after its deployment. That fails its current requests."""
+"""Even without a fault, Aether can reload an instance five minutes after its deployment, which fails a request."""
 
 
 def measure(faults, logs):
