@@ -200,8 +200,9 @@ def test_a_request_that_hangs_frees_its_place_and_idle_connections_outlast_that(
         (f"GET /?{'x' * 4090}", "", {414}),
         (f"{'X' * 4090} /", "", {400}),
         ("GET /", "Tag: a\x01b\r\n", {400}),
+        ("GET /", "Tag: a\x00b\r\n", {400}),
     ],
-    ids=["cookie", "many headers", "full buffer", "URL", "method", "control character"],
+    ids=["cookie", "many headers", "full buffer", "URL", "method", "control character", "null"],
 )
 def test_what_netty_cannot_decode_does_not_reach_the_node(proxy, line, headers, statuses):
     assert read_response(proxy.send(line, headers)).status in statuses
