@@ -69,6 +69,25 @@ def test_settings_may_have_secrets_with_several_lines(shell) -> None:
     assert written["database"] == {"password": value, "url": "db:5432/orders"}
 
 
+@pytest.mark.parametrize(
+    ("core_nodes", "own_table", "expected"),
+    [
+        (5, "", {"replication": {"target_rf": 5}}),
+        (7, "", {"replication": {"target_rf": 7}}),
+        (3, "", None),
+        (5, "[dht.replication]\ntarget_rf = 3\n", {"replication": {"target_rf": 3}}),
+    ],
+)
+def test_every_listed_core_node_keeps_a_copy_of_each_jar(shell, core_nodes, own_table, expected) -> None:
+    """The list counts, and not `CORE_MAX`, which follows later while the cluster grows."""
+    environment = {
+        "NODE_SETTINGS": f"[cluster]\nnodes = 3\n{own_table}",
+        "CLUSTER_PEERS": ",".join(f"{name}:{name}:1" for name in "abcdefg"[:core_nodes]),
+    }
+    written = shell('write_settings; set_replication_factor; cat "$TMP/aether.toml"', environment=environment)
+    assert tomllib.loads(written).get("dht") == expected
+
+
 def test_a_compressed_supervisor_gets_its_arguments() -> None:
     command = ["sh", "-c", compress_supervisor('echo "$0" "$@"'), "start-node", "a b"]
     assert subprocess.check_output(command, text=True, timeout=60) == "start-node a b\n"

@@ -166,7 +166,7 @@ HEALTHY = {
     "api": "supported", "is_alive": "yes", "is_core": "yes", "size": 3, "leader": "b", "connections": 2, "led_peers": 2,
     "live_peers": 2, "misses_connection": "no", "has_joined": "yes", "state_seconds": 1000,
     "uptime": 1000, "START_SECONDS": 180, "restarts": 0, "lost_routes": "no", "is_draining": "no", "runs_all": "yes",
-    "is_complete": "yes", "is_stuck": "no", "has_jars": "yes", "has_state": "yes", "is_ready": "no",
+    "is_complete": "yes", "is_stuck": "no", "has_state": "yes", "is_ready": "no",
     "stuck_seconds": 0, "idle_seconds": 0, "INTERVAL_SECONDS": 10, "is_cut_off": "no",
     "can_write": "yes", "strangers": 0, "leaderless_seconds": 1000, "has_quorum": "yes", "flags": "",
 }  # fmt: skip
@@ -183,10 +183,6 @@ DECISIONS = {
         "connected join serves",
     ),
     "stuck instance": (JOINING | {"is_complete": "no", "is_stuck": "yes"}, "connected restart"),
-    "stuck without its JAR": (
-        JOINING | {"is_complete": "no", "is_stuck": "yes", "has_jars": "no"},
-        "connected wait",
-    ),
     "slow instance": ({"stuck_seconds": 10}, "connected wait serves"),
     "leaves the load balancer for a repair": ({"stuck_seconds": 20, "idle_seconds": 5}, "connected wait"),
     "repair": ({"stuck_seconds": 20, "idle_seconds": 30}, "connected repair"),

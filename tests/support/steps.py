@@ -34,6 +34,7 @@ class Step(StrEnum):
     DEGRADED = auto()
     LOSE_QUORUM = auto()
     LEFT_ALONE = auto()
+    DEPLOY_LARGE = auto()
     DEPLOY_PROBE = auto()
     MIX_SDKS = auto()
     SLOW_REQUEST = auto()

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 import zipfile
+from hashlib import shake_128
 from pathlib import Path
 
 DEMO = Path(__file__).parents[3] / "applications/demo"
@@ -59,6 +61,14 @@ def build_ping(directory: Path, java: Path, node_jar: Path) -> Path:
         elif path.startswith("META-INF/"):
             files[path] = content.replace(b"/hello/", b"/ping/").replace(b"^0.25.0", b"^1.0.0-alpha")
     return write_jar(directory / "ping.jar", files)
+
+
+def pad_jar(source: Path, target: Path, size: int) -> Path:
+    """Copy a JAR, and add a file of this many random bytes."""
+    shutil.copyfile(source, target)
+    with zipfile.ZipFile(target, "a") as jar:
+        jar.writestr("padding", shake_128().digest(size))
+    return target
 
 
 def replace_constant(class_file: bytes, old: str, new: str) -> bytes:

@@ -11,7 +11,7 @@ from http import HTTPStatus
 from pathlib import Path
 
 from local_cluster import FOREVER, OPERATOR_KEY, Cluster, Node, containers, log, main, read_artifact
-from probe_slice import build_probe
+from probe_slice import build_probe, pad_jar
 
 from aether_infra.errors import AetherInfraError
 from aether_infra.operations.health import check_cluster
@@ -57,6 +57,11 @@ class RealCluster(Cluster):
         files = build_probe(self.build, self.options.logs, self.options.java, self.options.jar)
         deploy_with_cli(through or self.nodes[0], files)
         log(f"{self.build} deployed")
+
+    def deploy_large(self) -> None:
+        """Deploy the application in a JAR of 1 MiB, which Aether spreads over the nodes in parts of 64 KiB."""
+        self.options.application = pad_jar(self.options.application, self.options.logs / "large.jar", 2**20)
+        self.deploy()
 
     def mix_sdks(self) -> None:
         """Deploy a slice of a later SDK than the probe's. Both must serve, also after a restart of all nodes."""

@@ -70,7 +70,15 @@ def test_status_is_healthy_soon_after_two_core_nodes_return(scenario):
 
 
 def test_growing_to_five_core_nodes_under_load_keeps_the_quorum_and_uses_all(subtests, tmp_path):
-    """It does without the probe: `Step.DEPLOY` bypasses the CLI, which makes two SDK versions work together."""
+    """It does without the probe: `Step.DEPLOY_LARGE` bypasses the CLI, which makes two SDK versions work together."""
     three, five = (write(tmp_path / f"{size}.json", core_nodes=size) for size in (3, 5))
-    steps = [Step.START, Step.DEPLOY, Step.LOAD, Roll(to=five), Step.RESIZE, Step.EXECUTE, Step.COUNT]
+    steps = [Step.START, Step.DEPLOY_LARGE, Step.LOAD, Roll(to=five), Step.RESIZE, Step.EXECUTE, Step.COUNT]
     run_steps(subtests, "real_cluster.py", three, *steps)
+
+
+def test_five_core_nodes_with_three_copies_of_each_jar_roll_to_five_copies(subtests, tmp_path):
+    """Up to 0.9.0, the nodes had Aether's default."""
+    old = write(tmp_path / "old.json", core_nodes=5, settings={"dht": {"replication": {"target_rf": 3}}})
+    new = write(tmp_path / "new.json", core_nodes=5)
+    steps = [Step.START, Step.DEPLOY_LARGE, Step.LOAD, Roll(to=new), Step.EXECUTE, Step.COUNT]
+    run_steps(subtests, "real_cluster.py", old, *steps)

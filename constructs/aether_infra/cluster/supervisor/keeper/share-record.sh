@@ -3,16 +3,12 @@
 # Each node reports `GENERATION STORAGE SECONDS` in the key `node.ID`: what it has saved, whether it can save, and how long
 # the CLI should wait for it.
 #
-# Reads: API_CONFIG_OVERRIDES CORE_MAX INTERVAL_SECONDS NODE_ID RECORD RETRY_INTERVAL core have java lagging_since locks
+# Reads: API_CONFIG_OVERRIDES CORE_MAX INTERVAL_SECONDS NODE_ID RECORD RETRY_INTERVAL have java lagging_since locks
 #   others own_address own_host record saved storage uploaded_by
 # Sets: have lagging_since own_address record saved storage uploaded_by
 
 save_failed_at=0 save_problem=ok is_pruned=yes uploaded_by='' fetched_at=0 fetch_interval=$RETRY_INTERVAL
 
-# The cluster's repository expects copies on all listed nodes. Its requests time out while two of them are missing.
-has_repository() {
-    [ "$(count is_live)" -ge $((core - 2)) ]
-}
 # A node that receives a write while it starts never syncs (`RabiaEngine.advancePhase`), so its own keys can be
 # incomplete or old. Sets `newest` to the newest of a record and those of the peers. Fails unless a majority responds.
 find_newest_record() { # record
@@ -45,7 +41,7 @@ restore_record() { # the saved record
 }
 # Sets `save_problem`, and `saved` if it succeeds.
 try_to_save() { # record
-    [ "$(seconds_since "$save_failed_at")" -ge "$RETRY_INTERVAL" ] && has_repository || return
+    [ "$(seconds_since "$save_failed_at")" -ge "$RETRY_INTERVAL" ] || return
     save_record "$1"
     case $? in
     0) saved=$1 save_problem=ok is_pruned=no fetched_at=$(now) fetch_interval=$RETRY_INTERVAL ;;
@@ -80,13 +76,11 @@ exchange_record() {
 
 maintain_jars() { # the saved record
     # If a deployment has started during the upload, the JARs of its record are uploaded later.
-    if [ "$uploaded_by" != "$java" ] && has_repository && upload_jars "$1" && is_unchanged "$1"; then
-        uploaded_by=$java
-    fi
+    if [ "$uploaded_by" != "$java" ] && upload_jars "$1" && is_unchanged "$1"; then uploaded_by=$java; fi
     if [ "$is_pruned" = no ]; then prune_jars "$1"; fi
     is_pruned=yes
     # A JAR from a remote repository is never found, so the interval grows.
-    if [ "$(seconds_since "$fetched_at")" -ge "$fetch_interval" ] && has_repository; then
+    if [ "$(seconds_since "$fetched_at")" -ge "$fetch_interval" ]; then
         fetch_missing_jars "$1"
         fetched_at=$(now) fetch_interval=$((2 * fetch_interval))
     fi

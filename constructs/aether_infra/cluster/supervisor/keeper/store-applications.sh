@@ -91,7 +91,7 @@ prune_jars() { # record
     remove_copies "$pruned_checksums" "$(for file in $kept; do checksum "$file"; done)"
     find "$APPLICATIONS" -mindepth 1 -depth -type d -exec rmdir {} + 2>/dev/null
 }
-# The cluster's repository has three copies of a JAR, in memory. A restart loses one of them.
+# The cluster's repository keeps the copies of a JAR in memory, so a restart loses one of them.
 # Builds of one version share their coordinates, so only the JAR that the current record names may be uploaded.
 upload_jars() { # record, optional application
     is_newest "$1" || return

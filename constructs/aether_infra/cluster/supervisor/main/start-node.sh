@@ -53,6 +53,7 @@ while :; do
     wait_for_turn
     rm -f /tmp/repair /tmp/reform
     write_settings
+    set_replication_factor
     find_size
     export CORE_MAX="$size"
     run_node "$@"

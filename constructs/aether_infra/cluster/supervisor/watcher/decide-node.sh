@@ -1,6 +1,6 @@
 # Pass the watcher's observations to `decide-node.awk`, which makes every decision about traffic and restarts.
 #
-# Reads: INTERVAL_SECONDS JOIN_TIMEOUT START_SECONDS UNKNOWN_API_TIMEOUT can_write has_jars has_joined has_quorum
+# Reads: INTERVAL_SECONDS JOIN_TIMEOUT START_SECONDS UNKNOWN_API_TIMEOUT can_write has_joined has_quorum
 #   has_state idle_seconds inactive is_complete is_core is_cut_off is_deaf is_draining is_quorum_lost is_ready is_split
 #   is_stuck is_suspended lacks_first lacks_link later_count leader leaderless_seconds links live_peers locks
 #   lost_routes next_size restarts runs_all size snapshot state state_seconds stuck_seconds uptime
@@ -62,7 +62,6 @@ add_application_facts() {
     fact lagging "$is_stuck"
     fact inactive "${inactive%% *}"
     fact suspended "$is_suspended"     # Aether has stopped its slices for lack of a quorum
-    fact jars "$has_jars"              # a new process could load them
     fact lost-routes "$lost_routes"
     fact synced "$has_state"
     fact_if locked [ -n "$locks" ]     # a deployment is in progress

@@ -40,6 +40,13 @@ find_size() {
         if [ "${running_size:-$size}" -lt "$size" ] && [ "$position" -le "$running_size" ]; then size=$running_size; fi
     done
 }
+# By default, the cluster's repository expects each part of a JAR on three of the listed nodes. If two of those are missing,
+# as while the cluster grows, loading the JAR never ends (`ArtifactStoreImpl.resolveChunksFromStorage`). With a copy on every
+# node, any quorum is enough. On Kubernetes, a node gets a longer list before it gets new settings, so it adds this one itself.
+set_replication_factor() {
+    if [ "$core" -le 3 ] || grep -q '^.dht.replication' /tmp/aether.toml; then return; fi
+    printf '[dht.replication]\ntarget_rf = %s\n' "$core" >>/tmp/aether.toml
+}
 observe_resize_turn() { # field of the topology, its new value. The last node goes first, as in a StatefulSet
     if [ "$(count is_serving)" -lt $((core - 1)) ]; then return; fi
     for host in $later; do

@@ -4,7 +4,7 @@
 #
 # Reads: API_LOADED_SLICES API_NODE_ROUTES API_SLICES FULL_ROUND_INTERVAL NODE_ID can_write core has_joined inactive
 #   is_complete is_core is_ready locks observed_at overrides record_copy should_serve state
-# Sets: has_jars has_state inactive is_complete is_draining is_needed is_stuck is_suspended runs_all
+# Sets: has_state inactive is_complete is_draining is_needed is_stuck is_suspended runs_all
 
 # Sets the variables that `assess-instances.awk` describes.
 observe_instances() {
@@ -32,8 +32,6 @@ observe_restore() {
     [ -e /tmp/kept ] || is_complete=no
     read_record_copy
     case $record_copy in *';current '*) [ -n "$running" ] || is_complete=no ;; esac
-    # A restart does not help an instance that waits for its JAR.
-    if [ -n "$record_copy" ] || has_repository; then has_jars=yes; else has_jars=no; fi
 }
 is_steady() {
     [ "$is_core" = yes ] && [ "$should_serve" = yes ] && [ "$is_complete" = yes ] && [ -z "$inactive" ] &&
