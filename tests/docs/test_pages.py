@@ -55,6 +55,10 @@ def test_reference_and_type_stubs_list_every_public_name(name: str) -> None:
     assert sorted(re.findall(r"(\w+) as \1", inspect.getsource(package))) == sorted(package.__all__)
 
 
+def test_no_page_starts_with_a_code_block() -> None:
+    assert not [page.name for page in PAGES if re.match(r"# .*\n+```", page.read_text("utf-8"))]
+
+
 def test_pages_import_only_public_names() -> None:
     text = "".join(path.read_text("utf-8") for path in (*PAGES, ROOT / "apps/team_stack.py"))
     imports = re.findall(r"from (aether_infra(?![\w.]*bindings)\S*) import ([\w, ]+)", text)
