@@ -154,5 +154,5 @@ def test_a_part_that_keeps_failing_ends_the_container(shell):
     commands = """
         mkdir "$TMP/parts" "$TMP/health"; log() { echo "$1"; }; pause() { wait; }
         record_start; has_health_port=yes; start_part watcher false
-        for _ in $(seq 12); do supervise 5; done; echo survived"""
+        for _ in $(seq 12); do supervise_for 5; done; echo survived"""
     assert shell(commands).splitlines()[-1] == "restarting the node: the supervisor's watcher keeps failing"

@@ -161,6 +161,27 @@ def test_two_nodes_that_return_without_an_instance_restart_one_at_a_time(cluster
     assert cluster.run(330, until=lambda: all(node.starts > 1 for node in returned))
 
 
+def test_a_joining_node_gets_its_full_time_for_an_application_that_is_restored_late(cluster):
+    *others, slow = nodes = list(map(cluster.add, CORE))
+
+    def run(seconds: int, state_of_others: str, state_of_slow: str) -> None:
+        states = dict.fromkeys((node.id for node in others), state_of_others) | {slow.id: state_of_slow}
+        instances = [{"nodeId": id_, "state": each} for id_, each in states.items()]
+        listed = {"artifact": "g:web:1", "version": "1", "targetInstances": 3, "instances": instances}
+        for node in nodes:
+            loaded = ["g:web:1"] if states[node.id] == "ACTIVE" else []
+            node.responses = {"/api/slices": {"slices": [listed]}, "/api/node/slices": {"slices": loaded}}
+        cluster.run(seconds)
+
+    cluster.update_views = cluster.connect_all
+    run(0, "LOADING", "LOADING")
+    assert cluster.run(120, until=lambda: slow.starts)
+    run(45, "LOADING", "LOADING")
+    run(15, "ACTIVE", "LOADING")
+    assert not slow.stops
+    assert cluster.run(30, until=lambda: slow.stops)
+
+
 def stays_in(cluster: SupervisedCluster, seconds: int) -> bool:
     return not cluster.run(
         seconds,

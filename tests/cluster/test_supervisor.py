@@ -166,7 +166,7 @@ HEALTHY = {
     "api": "supported", "is_alive": "yes", "is_core": "yes", "size": 3, "leader": "b", "connections": 2, "led_peers": 2,
     "live_peers": 2, "misses_connection": "no", "has_joined": "yes", "state_seconds": 1000,
     "uptime": 1000, "START_SECONDS": 180, "restarts": 0, "lost_routes": "no", "is_draining": "no", "runs_all": "yes",
-    "is_complete": "yes", "is_stuck": "no", "has_state": "yes", "is_ready": "no",
+    "is_complete": "yes", "lag_seconds": 0, "has_state": "yes", "is_ready": "no",
     "stuck_seconds": 0, "idle_seconds": 0, "INTERVAL_SECONDS": 10, "is_cut_off": "no",
     "can_write": "yes", "strangers": 0, "leaderless_seconds": 1000, "has_quorum": "yes", "flags": "",
 }  # fmt: skip
@@ -182,7 +182,8 @@ DECISIONS = {
         {"has_joined": "no", "is_complete": "no"},
         "connected join serves",
     ),
-    "stuck instance": (JOINING | {"is_complete": "no", "is_stuck": "yes"}, "connected restart"),
+    "stuck instance": (JOINING | {"is_complete": "no", "lag_seconds": 40}, "connected restart"),
+    "instance that was started late": (JOINING | {"is_complete": "no", "lag_seconds": 5}, "connected wait"),
     "slow instance": ({"stuck_seconds": 10}, "connected wait serves"),
     "leaves the load balancer for a repair": ({"stuck_seconds": 20, "idle_seconds": 5}, "connected wait"),
     "repair": ({"stuck_seconds": 20, "idle_seconds": 30}, "connected repair"),
@@ -243,10 +244,6 @@ DECISIONS = {
     "the worker leaves the load balancer first": (
         WORKER | NO_LEADER | {"strangers": 1, "state_seconds": 10},
         "isolated wait",
-    ),
-    "no instance starts without writes": (
-        JOINING | {"is_complete": "no", "is_stuck": "yes", "can_write": "no"},
-        "connected wait",
     ),
     "its turn to repair writes": (
         JOINING | NO_LEADER | {"can_write": "no", "stuck_seconds": 20, "idle_seconds": 30},
@@ -401,6 +398,18 @@ PLANS = {
 
 
 @pytest.mark.matrix
+def test_an_instance_lags_only_while_the_cluster_accepts_writes(shell):
+    commands = """
+        get_all() { :; }; read_overrides() { :; }; observe_routes() { :; }; observe_instances() { is_stuck=yes; }
+        state=connected observed_at=100
+        for can_write in yes yes no no yes; do
+            observed_at=$((observed_at + 10))
+            observe_applications
+            echo "$lag_seconds"
+        done"""
+    assert shell(commands).split() == ["0", "10", "0", "0", "10"]
+
+
 @pytest.mark.parametrize(("facts", "is_applied", "plan"), PLANS.values(), ids=PLANS)
 def test_plan(shell, facts, is_applied, plan):
     assert shell(f"plan_applications {is_applied}", WANT + facts).strip() == plan

@@ -1,7 +1,7 @@
 # The log, the clock, and the files through which the supervisor's processes communicate.
 #
-# Reads: PART_TIMEOUT line own_part
-# Sets: line
+# Reads: PART_TIMEOUT line own_part quorum_size
+# Sets: line quorum_size
 
 log() {
     echo "aether-infra: $*" >&2
@@ -17,12 +17,12 @@ seconds_since() { # time
     echo $(($(now) - $1))
 }
 # Replaces the first line of a file. Readers never find it empty, and it needs no room while /tmp is full.
-overwrite() { # file, line
+overwrite_file() { # file, line
     echo "$2" 1<>"$1"
 }
 # Tells the main process that this part is about to wait, and does not hang: see `supervise-parts.sh`.
 feed_watchdog() { # seconds
-    if [ -n "$own_part" ]; then overwrite "/tmp/parts/$own_part.seconds" $(($1 + PART_TIMEOUT)); fi
+    if [ -n "$own_part" ]; then overwrite_file "/tmp/parts/$own_part.seconds" $(($1 + PART_TIMEOUT)); fi
 }
 # Unlike `sleep` alone, this lets a trap run at once.
 pause() { # seconds
@@ -38,8 +38,12 @@ $1
 END
     return 1
 }
+find_quorum() { # size of the cluster; sets `quorum_size`
+    quorum_size=$(($1 / 2 + 1))
+}
 is_quorum() { # number of core nodes, size of the cluster
-    [ "$1" -gt $(($2 / 2)) ]
+    find_quorum "$2"
+    [ "$1" -ge "$quorum_size" ]
 }
 fails() { # command
     ! "$@"

@@ -5,7 +5,7 @@
 # Sets: record
 
 # Writes the next generation of `record`, with the running versions of some applications.
-adopt() { # `have` facts, ids of the applications
+adopt_applications() { # `have` facts, ids of the applications
     record=$(printf '%s\n' "$(record_rows "$record")" "$1" |
         awk -v generation=$(($(generation_of "$record") + 1)) -v adopted="$2" -f artifacts.awk -f adopt-applications.awk)
     set_override desired "$record"
@@ -53,7 +53,7 @@ evict_slice() { # slice
 }
 act_on_application() { # action, application or slice, detail, `have` facts
     case $1 in
-    adopt) adopt "$4" "$2" && mark_applied "$record" && { [ -z "$3" ] || delete_blueprint "$3"; } ;;
+    adopt) adopt_applications "$4" "$2" && mark_applied "$record" && { [ -z "$3" ] || delete_blueprint "$3"; } ;;
     delete)
         # Where an update happens in place, the recorded version first takes its slices back, so that they keep serving.
         if [ -n "$3" ] && [ -z "$API_DROPS_ROUTES" ]; then start_application "$record" "$3" all "$4"; fi

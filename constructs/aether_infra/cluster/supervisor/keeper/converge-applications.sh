@@ -7,7 +7,7 @@
 plan_applications() { # `yes` if the record has been applied
     awk -v is_applied="$1" -f artifacts.awk -f read-facts.awk -f plan-applications.awk | sed 's/ $//' | sort
 }
-is_applied() { # record; prints yes or no
+check_applied() { # record; prints yes or no
     set -- "$1" "$(override applied)"
     if [ "$2" = "$(generation_of "$1")" ] || { [ -z "$1" ] && [ -z "$2" ]; }; then echo yes; else echo no; fi
 }
@@ -30,13 +30,13 @@ $1
 END
 }
 # Sets `is_changing` unless the applications have converged.
-converge() { # the ids of the connected nodes
+converge_applications() { # the ids of the connected nodes
     # A deployment that starts meanwhile shows in the locks, so they are read last.
     have=$(observe_blueprints) && slice_facts=$(observe_slices) && read_overrides || return
     [ -z "$locks" ] && [ "$(override desired)" = "$record" ] || return
     is_changing=yes
     case $record in *';current infra.aether:'*)
-        adopt "$have" ''
+        adopt_applications "$have" ''
         return
         ;;
     esac
@@ -46,7 +46,7 @@ converge() { # the ids of the connected nodes
         ;;
     esac
     plan=$(printf '%s\n' "$(wanted_slices "$record")" "$have" "$slice_facts" "$(list_overdue)" \
-        "nodes $(core_ids | grep -cxF -- "$1")" | plan_applications "$(is_applied "$record")")
+        "nodes $(core_ids | grep -cxF -- "$1")" | plan_applications "$(check_applied "$record")")
     track_plan "$plan"
     echo "$plan" | grep -q '^delete ' || mark_applied "$record"
     if echo "$plan" | grep -qvE '^(ignore |$)'; then

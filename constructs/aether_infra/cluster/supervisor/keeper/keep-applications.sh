@@ -17,7 +17,7 @@ remove_expired_locks() {
 }
 lead_applications() { # the ids of the connected nodes, their reports
     if is_settled "$record" "$2"; then
-        converge "$1"
+        converge_applications "$1"
     else
         is_changing=yes
         track_plan 'wait * for a quorum of the core nodes to report their saved applications'

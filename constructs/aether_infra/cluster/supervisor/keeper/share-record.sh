@@ -32,7 +32,7 @@ restore_record() { # the saved record
     if [ -z "$record" ] && [ -n "$(override applications)" ]; then
         # Only nodes that write format 1 set that key. Their running blueprints are newer than any saved list.
         have=$(observe_blueprints) || return
-        adopt "$have" "$(echo "$have" | cut -d ' ' -f 2 | tr '\n' ' ')" && mark_applied "$record"
+        adopt_applications "$have" "$(echo "$have" | cut -d ' ' -f 2 | tr '\n' ' ')" && mark_applied "$record"
     elif is_newer "$1" "$record"; then
         find_newest_record "$1" || return
         log "restoring generation $(generation_of "$newest") of the applications"

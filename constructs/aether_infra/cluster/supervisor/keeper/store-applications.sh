@@ -17,7 +17,7 @@ avoid_hung_disk() {
 jar_path() { # group:artifact:version
     echo "$1" | awk -f jar-path.awk
 }
-checksum() { # file
+compute_checksum() { # file
     feed_watchdog "$JAR_TIMEOUT"
     sha1sum "$1" 2>/dev/null | cut -d ' ' -f 1
 }
@@ -47,11 +47,11 @@ find_jar_sources() {
 # was deployed with another tool: that may have replaced the saved one, or taken it from a remote repository.
 fetch_jar() { # coordinates, checksum or -
     jar=$(jar_path "$1")
-    saved_checksum=$(checksum "$APPLICATIONS/$jar")
+    saved_checksum=$(compute_checksum "$APPLICATIONS/$jar")
     if [ "$saved_checksum" = "$2" ]; then return; fi
     for host in $jar_sources; do
         get "$host" "/repository/$jar" "$JAR_TIMEOUT" >"$DOWNLOAD" && [ -s "$DOWNLOAD" ] || continue
-        case $(checksum "$DOWNLOAD") in
+        case $(compute_checksum "$DOWNLOAD") in
         "$2") ;;
         "$saved_checksum") if [ "$2" = - ]; then return; else continue; fi ;;
         *) [ "$2" = - ] || continue ;;
@@ -86,9 +86,9 @@ fetch_missing_jars() { # record
 prune_jars() { # record
     kept=$(record_rows "$1" | while read -r _ _ _ _ _ _ stored; do echo "$APPLICATIONS/$(jar_path "$stored")"; done)
     pruned_checksums=$(find "$APPLICATIONS" -name '*.jar' -o -name '*.toml' | while read -r file; do
-        has_line "$kept" "$file" || { checksum "$file" && rm -f "$file"; }
+        has_line "$kept" "$file" || { compute_checksum "$file" && rm -f "$file"; }
     done)
-    remove_copies "$pruned_checksums" "$(for file in $kept; do checksum "$file"; done)"
+    remove_copies "$pruned_checksums" "$(for file in $kept; do compute_checksum "$file"; done)"
     find "$APPLICATIONS" -mindepth 1 -depth -type d -exec rmdir {} + 2>/dev/null
 }
 # The cluster's repository keeps the copies of a JAR in memory, so a restart loses one of them.
@@ -100,7 +100,7 @@ upload_jars() { # record, optional application
         while read -r _ application _ _ _ sha1 stored; do
             jar=$(jar_path "$stored")
             [ "${2:-$application}" = "$application" ] && [ -s "$APPLICATIONS/$jar" ] || continue
-            [ "$sha1" = - ] || [ "$sha1" = "$(checksum "$APPLICATIONS/$jar")" ] || continue
+            [ "$sha1" = - ] || [ "$sha1" = "$(compute_checksum "$APPLICATIONS/$jar")" ] || continue
             is_unchanged "$1" || exit 1
             admin_request "/repository/$jar" -T "$JAR_TIMEOUT" -t 1 --post-file "$APPLICATIONS/$jar" >/dev/null
             case $? in

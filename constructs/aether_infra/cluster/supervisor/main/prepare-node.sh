@@ -45,7 +45,7 @@ exec_node() { # the command that starts the node; default: Java
 exec_health_server() {
     unset JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS _JAVA_OPTIONS OPENJ9_JAVA_OPTIONS IBM_JAVA_OPTIONS
     # It looks up its own host name, which not every container can.
-    overwrite /tmp/hosts "127.0.0.1 $(cat /proc/sys/kernel/hostname)"
+    overwrite_file /tmp/hosts "127.0.0.1 $(cat /proc/sys/kernel/hostname)"
     # By default, 200 idle connections block it.
     exec java -Xmx16m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -XX:+ExitOnOutOfMemoryError \
         -Djdk.net.hosts.file=/tmp/hosts -Djdk.httpserver.maxConnections=0 \

@@ -29,5 +29,5 @@ stop_node() { # seconds between SIGTERM and SIGKILL
     kill -KILL "$java" 2>/dev/null
     wait "$java" 2>/dev/null
     status=$? java=''
-    overwrite /tmp/parts/relay.pid '' # it ends by itself, after Java's last lines
+    overwrite_file /tmp/parts/relay.pid '' # it ends by itself, after Java's last lines
 }

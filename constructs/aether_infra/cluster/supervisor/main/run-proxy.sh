@@ -76,7 +76,7 @@ END
 }
 print_proxy_metrics() {
     [ -n "$proxy_requests" ] || return
-    gauge requests_total "$proxy_requests"
-    gauge request_errors_total "$proxy_errors"
-    gauge requests_shed_total "$proxy_shed"
+    print_gauge requests_total "$proxy_requests"
+    print_gauge request_errors_total "$proxy_errors"
+    print_gauge requests_shed_total "$proxy_shed"
 }

@@ -24,7 +24,7 @@ run_node() { # the command that starts the node; default: Java
     launch_node "$@"
     start_part watcher watch_node
     if [ "$is_core" = yes ]; then start_part keeper keep_node_applications; fi
-    while is_node_running && [ ! -e /tmp/restart ]; do supervise 1; done
+    while is_node_running && [ ! -e /tmp/restart ]; do supervise_for 1; done
     if [ "$is_core" = no ] || [ -e /tmp/reform ]; then stop_node "$SHORT_KILL_TIMEOUT"; else stop_node "$KILL_TIMEOUT"; fi
     if [ -e /tmp/restart ]; then
         reason=$(grep . /tmp/restart || echo 'see the log') # /tmp may be full

@@ -10,12 +10,12 @@ unchecked_seconds=0 failed_checks=0 has_health_port=no
 read -r main_pid _ </proc/self/stat
 
 start_part() { # name, function
-    overwrite "/tmp/parts/$1.seconds" "$PART_START_TIMEOUT"
+    overwrite_file "/tmp/parts/$1.seconds" "$PART_START_TIMEOUT"
     {
         own_part=$1
         "$2"
     } &
-    overwrite "/tmp/parts/$1.pid" "$! $2" || exit
+    overwrite_file "/tmp/parts/$1.pid" "$! $2" || exit
 }
 # shellcheck disable=SC2046 # one argument for each child
 kill_tree() { # processes
@@ -31,7 +31,7 @@ read_part() { # name; fails unless it is meant to run
 stop_parts() { # names
     for stopped_part; do
         read_part "$stopped_part" || continue
-        overwrite "/tmp/parts/$stopped_part.pid" ''
+        overwrite_file "/tmp/parts/$stopped_part.pid" ''
         kill_tree "$part_pid"
     done
 }
@@ -47,7 +47,7 @@ responds_itself() { # name
 count_down() { # name; fails if its time is up
     read -r seconds_left <"/tmp/parts/$1.seconds"
     if [ "$seconds_left" -le $((PART_TIMEOUT / 2)) ] && responds_itself "$1"; then seconds_left=$((PART_TIMEOUT + unchecked_seconds)); fi
-    [ "$seconds_left" -gt 0 ] && overwrite "/tmp/parts/$1.seconds" $((seconds_left - unchecked_seconds))
+    [ "$seconds_left" -gt 0 ] && overwrite_file "/tmp/parts/$1.seconds" $((seconds_left - unchecked_seconds))
 }
 check_part() { # name; fails if it had to be replaced
     read_part "$1" || return 0
@@ -77,7 +77,7 @@ check_parts() {
     fi
 }
 # How the main process waits.
-supervise() { # seconds
+supervise_for() { # seconds
     if [ "$unchecked_seconds" -ge "$PART_CHECK_INTERVAL" ]; then
         check_parts
         unchecked_seconds=0

@@ -15,22 +15,22 @@ has_dropped_this_node() { # host
 }
 wait_until_none() { # check
     waited=0
-    while supervise 1 && [ "$(count "$1")" != 0 ] && [ "$waited" -lt "$REJOIN_SECONDS" ]; do
+    while supervise_for 1 && [ "$(count "$1")" != 0 ] && [ "$waited" -lt "$REJOIN_SECONDS" ]; do
         waited=$((waited + 1))
     done
 }
 # The running nodes would isolate a new process while they remember the previous one, and their leader needs time to
 # drain it. But too few for a quorum cannot drain, and have often dropped it long ago.
 wait_to_rejoin() { # number of other core nodes that respond
-    if is_quorum "$1" "$CORE_MAX" || [ "$(count has_dropped_this_node)" != "$1" ]; then supervise "$REJOIN_SECONDS"; fi
+    if is_quorum "$1" "$CORE_MAX" || [ "$(count has_dropped_this_node)" != "$1" ]; then supervise_for "$REJOIN_SECONDS"; fi
 }
 wait_for_previous_node() { # check, timeout, seconds to wait afterwards
     waited=0
     until "$1" "${earlier##* }" || [ "$waited" -ge "$2" ]; do
-        supervise 1
+        supervise_for 1
         waited=$((waited + 1))
     done
-    supervise "$3"
+    supervise_for "$3"
 }
 has_new_process() { # host
     has_flag "$1" starting || has_vote "$1"
@@ -68,7 +68,7 @@ wait_for_turn() {
         wait_until_none lists_this_node
     elif [ "$live" -gt 0 ]; then
         wait_to_rejoin "$live"
-        supervise $((START_STAGGER * dead_earlier)) # earlier nodes that are down may also be waiting here, and start first
+        supervise_for $((START_STAGGER * dead_earlier)) # earlier nodes that are down may also be waiting here, and start first
     elif [ -n "$earlier" ]; then # the whole cluster is starting
         wait_for_previous_node is_live $((PREVIOUS_NODE_TIMEOUT * dead_earlier)) "$START_STAGGER"
     fi

@@ -28,7 +28,7 @@ remove_unused_jars() {
 # Aether never closes one copy of each version (`RepositoryDependencyLoader`), so only emptying it frees its space.
 remove_copies() { # checksums of the JARs that have left the record, and of those that it has
     for jar in /tmp/aether-*.jar; do
-        sha1=$(checksum "$jar")
+        sha1=$(compute_checksum "$jar")
         # shellcheck disable=SC2015 # all three must hold
         [ -n "$sha1" ] && has_line "$1" "$sha1" && ! has_line "$2" "$sha1" || continue
         is_library "$jar" || { true >"$jar" && rm -f "$jar"; }

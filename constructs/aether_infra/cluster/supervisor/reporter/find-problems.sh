@@ -68,7 +68,7 @@ probe_storage() {
     storage_probed_at=$(now)
     {
         set_flag /tmp/unwritable fails is_writable
-        overwrite /tmp/saved "$(read_saved_record)"
+        overwrite_file /tmp/saved "$(read_saved_record)"
         set_flag /tmp/health/data-hung false
     } &
     storage_probe=$!

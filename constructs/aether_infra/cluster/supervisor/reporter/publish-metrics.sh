@@ -2,16 +2,17 @@
 #
 # The JDK's web server derives the content type from the file's extension, and Prometheus 3 rejects an unknown one.
 #
-# Reads: API_PROMETHEUS_METRICS API_SLICES CORE_MAX KNOWN_PROBLEMS cpu_percent is_core probed_at problem record_copy
+# Reads: API_PROMETHEUS_METRICS API_SLICES CORE_MAX KNOWN_PROBLEMS cpu_percent is_core probed_at problem quorum_size
+#   record_copy
 # Sets: problem
 
-gauge() { # name, value
+print_gauge() { # name, value
     echo "aether_infra_$1 $2"
 }
 flag_gauge() { # name, command
     gauge_name=$1
     shift
-    if "$@"; then gauge "$gauge_name" 1; else gauge "$gauge_name" 0; fi
+    if "$@"; then print_gauge "$gauge_name" 1; else print_gauge "$gauge_name" 0; fi
 }
 is_in_cluster() {
     [ -e /tmp/joined-once ] && [ -e /tmp/connected ]
@@ -30,21 +31,22 @@ print_metrics() {
     flag_gauge core_node [ "$is_core" = yes ]
     flag_gauge joined is_in_cluster
     flag_gauge serving [ -e /tmp/health/serving ]
-    gauge core_nodes "$CORE_MAX"
-    gauge core_nodes_seen "$(count_live_voters)"
-    gauge quorum $((CORE_MAX / 2 + 1))
-    gauge restarts_total "$(count_restarts)"
+    print_gauge core_nodes "$CORE_MAX"
+    print_gauge core_nodes_seen "$(count_live_voters)"
+    find_quorum "$CORE_MAX"
+    print_gauge quorum "$quorum_size"
+    print_gauge restarts_total "$(count_restarts)"
     for problem in $KNOWN_PROBLEMS; do
         flag_gauge "problem{cause=\"$problem\"}" [ -e "/tmp/health/$problem" ]
     done
-    if [ -n "$cpu_percent" ]; then gauge cpu_utilization "${cpu_percent}e-2"; fi
+    if [ -n "$cpu_percent" ]; then print_gauge cpu_utilization "${cpu_percent}e-2"; fi
     if [ "$is_core" = yes ] && [ -n "$API_SLICES" ]; then
         flag_gauge storage_writable can_save
         flag_gauge writes_failing [ -e /tmp/writes-failing ]
         echo "$application_gauges"
     fi
     print_proxy_metrics # with the proxy
-    gauge last_update_timestamp_seconds "$(now)"
+    print_gauge last_update_timestamp_seconds "$(now)"
 }
 read_node_metrics() { # sets `node_metrics`
     node_metrics=''

@@ -7,8 +7,8 @@
 
 # Releases that need REJOIN_SECONDS lose connections that two nodes open at the same moment.
 wait_for_previous_slot() { # its host
-    for _ in $(seq "$PREVIOUS_NODE_TIMEOUT"); do if is_live "$1"; then break; fi; supervise 1; done
-    supervise "$START_STAGGER"
+    for _ in $(seq "$PREVIOUS_NODE_TIMEOUT"); do if is_live "$1"; then break; fi; supervise_for 1; done
+    supervise_for "$START_STAGGER"
 }
 start_process() {
     CLUSTER_PEERS='' rest=$roster, before=''
@@ -72,7 +72,7 @@ watch_process() {
         set_flag /tmp/health/ready should_slot_serve
         set_flag /tmp/connected [ "$health" = healthy ]
         report_readiness describe_health
-        if [ -e /tmp/joined-once ] && [ "$formed_early" = no ]; then supervise "$INTERVAL_SECONDS"; else supervise "$SLOT_POLL_SECONDS"; fi
+        if [ -e /tmp/joined-once ] && [ "$formed_early" = no ]; then supervise_for "$INTERVAL_SECONDS"; else supervise_for "$SLOT_POLL_SECONDS"; fi
     done
     wait "$java"
     reason=$(describe_exit $?)

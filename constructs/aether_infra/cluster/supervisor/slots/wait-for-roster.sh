@@ -47,7 +47,7 @@ wait_for_roster() {
         if copy_while_possible "$time"; then gate_seconds=$SLOT_GATE_SECONDS; else gate_seconds=$JOIN_TIMEOUT; fi
         if may_rollout_continue $((time - waiting_since)) "$gate_seconds"; then touch /tmp/joined; fi
         set_flag /tmp/health/ready is_ready_while_waiting "$decision"
-        supervise "$SLOT_POLL_SECONDS"
+        supervise_for "$SLOT_POLL_SECONDS"
     done
     commit_to_roster
 }

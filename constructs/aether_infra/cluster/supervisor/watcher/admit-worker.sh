@@ -22,7 +22,7 @@ core_nodes_agree() {
 wait_for_agreement() {
     until core_nodes_agree; do
         report_unready 'a worker starts only when all core nodes agree on a leader'
-        supervise "$FAST_INTERVAL"
+        supervise_for "$FAST_INTERVAL"
     done
 }
 is_demoted() {

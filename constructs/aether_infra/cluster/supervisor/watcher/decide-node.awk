@@ -70,7 +70,7 @@ function decide_busy() {
 # A node joins without its applications in the end, so that a broken application does not block a rolling update.
 function decide_joining() {
     if ((is("complete") && has_applications()) || is("overdue")) return "join"
-    if (is("lagging") && is("writes") && number("restarts") < 3 && has_lasted(stuck_instance_timeout)) {
+    if (number("lagging") >= stuck_instance_timeout && number("restarts") < 3 && has_lasted(stuck_instance_timeout)) {
         return "restart an application does not start on it"
     }
 }

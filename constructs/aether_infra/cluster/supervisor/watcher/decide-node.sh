@@ -2,7 +2,7 @@
 #
 # Reads: INTERVAL_SECONDS JOIN_TIMEOUT START_SECONDS UNKNOWN_API_TIMEOUT can_write has_joined has_quorum
 #   has_state idle_seconds inactive is_complete is_core is_cut_off is_deaf is_draining is_quorum_lost is_ready is_split
-#   is_stuck is_suspended lacks_first lacks_link later_count leader leaderless_seconds links live_peers locks
+#   is_suspended lacks_first lacks_link lag_seconds later_count leader leaderless_seconds links live_peers locks
 #   lost_routes next_size restarts runs_all size snapshot state state_seconds stuck_seconds uptime
 # Sets: reason should_serve snapshot
 
@@ -57,10 +57,10 @@ add_cluster_facts() {
     fact stuck "$stuck_seconds"           # since it needs a repair, if it is its turn
 }
 add_application_facts() {
-    fact runs-all "$runs_all"          # these four: see `assess-instances.awk`
+    fact runs-all "$runs_all"          # these three: see `assess-instances.awk`
     fact complete "$is_complete"
-    fact lagging "$is_stuck"
     fact inactive "${inactive%% *}"
+    fact lagging "$lag_seconds"        # since an instance is lost, or starts later than on another node
     fact suspended "$is_suspended"     # Aether has stopped its slices for lack of a quorum
     fact lost-routes "$lost_routes"
     fact synced "$has_state"

@@ -19,7 +19,7 @@ misses_peers() { # number of other core nodes that respond
     [ -s "$DEPARTURE_FILE" ] || return
     if [ "$1" = 0 ] && [ "$(sed 1d "$DEPARTURE_FILE")" = "$MANAGEMENT_PORT $HEALTH_PORT $others" ] &&
         [ $(($(now) - $(head -n 1 "$DEPARTURE_FILE"))) -lt "$DEPARTURE_TIMEOUT" ]; then
-        log_once "no core node responds, although they did before this one was stopped. The rollout waits: check DNS and firewalls"
+        log_once "no core node has responded since this one was stopped. The rollout waits: check DNS and firewalls"
     else
         forget_note "$DEPARTURE_FILE"
         return 1

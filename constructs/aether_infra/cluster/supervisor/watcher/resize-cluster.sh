@@ -9,11 +9,11 @@ if [ "$is_core" = yes ] && [ "$position" -gt "$CORE_MAX" ]; then
     target_size=$core is_retiring=yes # with the smaller size, the retiring nodes alone would be a quorum
 fi
 
-topology() { # host name, field: clusterSize, or coreCount for the length of its list
+read_topology() { # host name, field: clusterSize, or coreCount for the length of its list
     [ -n "$API_TOPOLOGY" ] && get "$1" "$API_TOPOLOGY" | json_get "$2"
 }
 lacks_this_node() { # host name
-    listed=$(topology "$1" coreCount)
+    listed=$(read_topology "$1" coreCount)
     [ "${listed:-$core}" -lt "$position" ]
 }
 # A leader whose list lacks this node would permanently demote it to a worker.
@@ -22,7 +22,7 @@ wait_until_listed() {
     report_unready "waiting until the other core nodes have restarted with this one in their list"
     rounds=0
     while [ "$rounds" -lt 60 ]; do
-        supervise 5
+        supervise_for 5
         rounds=$((rounds + 1))
         if [ "$(count lacks_this_node)" != 0 ]; then
             rounds=0
@@ -36,7 +36,7 @@ find_size() {
     size=$target_size
     if [ "$is_core" = no ] || is_quorum "$(count is_live)" "$size"; then return; fi
     for host in $others; do
-        running_size=$(topology "$host" clusterSize)
+        running_size=$(read_topology "$host" clusterSize)
         if [ "${running_size:-$size}" -lt "$size" ] && [ "$position" -le "$running_size" ]; then size=$running_size; fi
     done
 }
@@ -44,13 +44,13 @@ find_size() {
 # as while the cluster grows, loading the JAR never ends (`ArtifactStoreImpl.resolveChunksFromStorage`). With a copy on every
 # node, any quorum is enough. On Kubernetes, a node gets a longer list before it gets new settings, so it adds this one itself.
 set_replication_factor() {
-    if [ "$core" -le 3 ] || grep -q '^.dht.replication' /tmp/aether.toml; then return; fi
-    printf '[dht.replication]\ntarget_rf = %s\n' "$core" >>/tmp/aether.toml
+    [ "$core" -le 3 ] || grep -qF '[dht.replication]' /tmp/aether.toml ||
+        printf '%s\n' '[dht.replication]' "target_rf = $core" >>/tmp/aether.toml
 }
 observe_resize_turn() { # field of the topology, its new value. The last node goes first, as in a StatefulSet
     if [ "$(count is_serving)" -lt $((core - 1)) ]; then return; fi
     for host in $later; do
-        if [ "$(topology "$host" "$1")" != "$2" ]; then return; fi
+        if [ "$(read_topology "$host" "$1")" != "$2" ]; then return; fi
     done
     next_size=$2
 }
