@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 from cdktf import App, TerraformStack, Testing
+from cpu_priority import PRIORITIZE
 from steps import AnyStep
 
 from aether_infra.cluster.cluster import AetherCluster
@@ -21,9 +22,6 @@ NODE_RELEASE = (
     find_release(os.environ.get("AETHER_NODE_RELEASE") or DEFAULT_RELEASE.name) if NODE_JAR else None
 )
 """The release of the real nodes; None for fakes."""
-PRIORITIZE = '{ echo -15 >/proc/self/autogroup; } 2>/dev/null; exec nice -n -15 "$@"'
-"""A node that is starved of CPU looks dead to the others. With autogroups, Linux shares the CPU equally between
-sessions, of which other tests start many, and `nice` only counts within one."""
 MARKS = [
     pytest.mark.slow,
     pytest.mark.timeout(3600),
@@ -44,7 +42,7 @@ def run_steps(
     subtests: pytest.Subtests, runner: str, stack: Path, *steps: AnyStep, jar: str | None = NODE_JAR
 ) -> None:
     """Run the steps until one fails. Their output and the nodes' logs are written next to the stack."""
-    command = ["sh", "-c", PRIORITIZE, "sh", sys.executable, RUNNERS / runner, stack, *map(str, steps)]
+    command = [*PRIORITIZE, sys.executable, RUNNERS / runner, stack, *map(str, steps)]
     command += ["--logs", stack.parent]
     if jar:
         command += ["--limit", "900", "--jar", jar]

@@ -14,6 +14,7 @@ from typing import Any
 
 import httpx
 from attrs import define, evolve, field
+from cpu_priority import PRIORITIZE
 
 from aether_infra.cluster.cluster import AetherCluster, Ports
 from aether_infra.cluster.tags import Role
@@ -122,10 +123,11 @@ class RealNodes:
         options += [*OPTIONS, f"-XX:ActiveProcessorCount={self.vcpus}"]
         with (self.directory / f"{number}.log").open("wb") as log:
             process = subprocess.Popen(
-                ["nice", find_java(), *options, "-jar", self.jar, f"--config={settings}"],
+                [*PRIORITIZE, find_java(), *options, "-jar", self.jar, f"--config={settings}"],
                 env=environment,
                 stdout=log,
                 stderr=log,
+                start_new_session=True,
             )
         self.instances[f"machine-{number}"] = Instance(node_id, role, number, process, datetime.now(UTC))
 
