@@ -167,6 +167,7 @@ class RealCluster(Cluster):
         """Kill all core nodes but one for three minutes. The cluster must be healthy soon after their return."""
         self.take_down(self.single_out(number)[1], 180)
         returned_at = time.monotonic()
+        self.has_state = False  # The survivor restarts too, so only the applications return.
         self.wait_for_status()
         assert time.monotonic() - returned_at <= HEALTHY_SECONDS
 
