@@ -19,9 +19,11 @@ from cdktf import App, TerraformStack, TerraformVariable, Testing
 from control_plane import TOKEN, check_executables, wait_until
 from core_pods import BAD_OPTION, CorePods, Pod, Template
 from real_terraform import TIMEOUT_SECONDS, terraform, terraform_environment
+from stateful_set_controller import old_controller
 from terraform_console import Render
 from update_sequences import Config
 
+from aether_infra.cluster.quorum import DOWN, UP, blocking_nodes
 from aether_infra.kubernetes import AetherWorkload, KubernetesProvider
 from aether_infra.kubernetes.names import REVISION_ANNOTATION, SERVING_LABEL
 from aether_infra.provisioning.state_copy import keep_copy
@@ -89,7 +91,8 @@ class KubernetesPlatform:
         if not interrupt_at:
             self._wait()
         if error == TIMED_OUT and not (config.is_broken or interrupt_at or self._has_faults()):
-            assert not self.find_outdated(config), "a working update hangs"
+            outdated = self.find_outdated(config)
+            assert not outdated or self._must_pause(outdated), "a working update hangs"
         return error
 
     def fail(self, node: str, fault: str) -> None:
@@ -145,6 +148,11 @@ class KubernetesPlatform:
         return bool(
             self.kubelets.cut_off or self.kubelets.crash_loops or any(pod.faults for pod in self.pods)
         )
+
+    def _must_pause(self, outdated: set[str]) -> bool:
+        """Whether the next pod may not stop, because an earlier one was deleted and got a broken update."""
+        states = {pod.name: DOWN if pod.name in outdated and not pod.is_live else UP for pod in self.pods}
+        return self.controller is old_controller and bool(blocking_nodes(max(outdated), states))
 
     def _wait(self) -> None:
         self.kubelets.slow = ""

@@ -57,6 +57,16 @@ def test_sequences_keep_the_quorum(render: Render, controller: Any, size: int, c
     run_sequences(render, count, controller=controller, size=size)
 
 
+def test_a_fix_pauses_before_a_voter_until_the_operator_deletes_an_earlier_broken_pod(render: Render) -> None:
+    platform = deploy(render, controller=old_controller, size=5)
+    assert platform.apply(Config(2, is_broken=True))
+    platform.fail("aether-node-2", "delete")
+    assert platform.apply(Config(3))
+    assert platform.find_voters() == set(platform.nodes) - {"aether-node-2"}
+    platform.follow(platform.apply(Config(3)), Config(3))
+    assert platform.apply(Config(3)) == ""
+
+
 @both_controllers
 @pytest.mark.parametrize("down", [(), (2,), (0, 1), (1, 2), (0, 1, 2)])
 def test_a_fix_needs_no_help_if_it_stops_no_needed_node(
