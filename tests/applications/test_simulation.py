@@ -225,6 +225,27 @@ def test_random_scenario(simulate, seed):
     simulate(seed, play)
 
 
+@pytest.mark.further
+def test_a_leader_that_dies_between_two_stages_causes_no_rollback(simulate):
+    def check(simulation: Simulation) -> None:
+        scenario, cluster = Scenario(simulation, slices=2), simulation.cluster
+        new = build(SHOP, "2.0.0", 2)
+        scenario.versions.append(new)
+
+        def kill_leader(_method: str, _path: str) -> None:
+            if not cluster.dead and cluster.serving(f"{SHOP}-0:2.0.0"):
+                cluster.kill(cluster.leader)
+
+        simulation.before_request = kill_leader
+        follower = next(each for each in cluster.nodes if each != cluster.leader)
+        with begin(simulation.connect(follower), timeout_seconds=300, start_seconds=10) as transaction:
+            deploy(f"{SHOP}:2.0.0", new)(transaction)
+        assert cluster.dead
+        scenario.assert_converged_on(new)
+
+    simulate(1, check)
+
+
 @pytest.mark.matrix
 @pytest.mark.parametrize("starter", ["CLI", "supervisor"])
 def test_an_instance_that_fails_later_is_replaced_while_the_others_serve(simulate, starter):

@@ -35,7 +35,9 @@ SETTLE_SECONDS: Final = 10
 STOP_SECONDS: Final = 12
 """How long a slice may keep running on most nodes after its blueprint was deleted, if another one has stopped."""
 LEADER_SECONDS: Final = 60
-"""The same while the whole application serves. A dead leader stays listed for about 20 s."""
+"""The same while the whole application serves."""
+ASSIGN_SECONDS: Final = 25
+"""How long the leader may take to assign a slice to a node. A dead leader stays listed for about 20 s."""
 PROGRESS_SECONDS: Final = 5
 DEPLOY_SECONDS: Final = 30
 """A node reads every JAR of a blueprint before it responds."""
@@ -90,7 +92,7 @@ class SliceRollout:
             if attempt.serves(slices, nodes) and not migrating:
                 return
             problem = migrating or attempt.request_error or _describe_wait(step, slices)
-            if patience and self._session.seconds_led(started_at) > patience - spent:
+            if patience and self._is_overdue(slices, started_at, patience - spent):
                 raise CommandError(f"not serving after {patience:.0f} s: {problem}. See --start-timeout")
             if now - shown_at > PROGRESS_SECONDS and problem != shown:
                 report(f"Waiting: {problem}")
@@ -160,6 +162,12 @@ class SliceRollout:
                 )
             return f"the migrations of [{datasource}] are {migration.status}"
         return ""
+
+    def _is_overdue(self, slices: Sequence[RunningSlice], started_at: float, seconds: float) -> bool:
+        """A slice without any instance is not slow: its leader may be dead, and going back needs a leader too."""
+        is_assigned = all(each.instances for each in slices)
+        limit = seconds if is_assigned else max(seconds, ASSIGN_SECONDS)
+        return self._session.seconds_led(started_at) > limit
 
     def _check_stop_time(self, version: Version, remains: _Remains, started_at: float) -> None:
         is_whole = {*remains.targeted} >= version.slices.keys()
