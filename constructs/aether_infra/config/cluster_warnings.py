@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from math import ceil
 from typing import Final
 
@@ -34,6 +34,8 @@ from aether_infra.plural import count
 REDACTED: Final = re.compile("password|secret|key|token", re.IGNORECASE)
 """The management API redacts a setting only if its path contains one of these words."""
 FIRST_UNPRIVILEGED_PORT: Final = 1024
+DEFAULT_JAR_COPIES: Final = 3
+"""Aether's `DhtReplicationConfig.DEFAULT_TARGET_RF`."""
 
 
 def find_warnings(facts: ClusterFacts) -> Iterator[Problem]:
@@ -94,6 +96,18 @@ def _warn_of_forwarding_workers(facts: ClusterFacts) -> Iterator[Problem]:
         )
         path = facts.max_nodes_source or facts.path("max_nodes")
         yield Problem(path, message, f"to add capacity, {advise_scaling(cluster.core_nodes)}")
+
+
+@warning
+def _warn_of_few_jar_copies(facts: ClusterFacts) -> Iterator[Problem]:
+    """The table replaces the one that `set_replication_factor` of the supervisor would add."""
+    cluster = facts.cluster
+    table = read_setting(cluster.settings, "dht.replication")
+    if not cluster.release.restart_policy.is_rolling or not isinstance(table, Mapping):
+        return
+    if table.get("target_rf", DEFAULT_JAR_COPIES) in range(1, cluster.core_nodes):
+        message = "keeps each JAR on only some core nodes, so an update that adds core nodes can hang"
+        yield Problem("dht.replication", message, "remove the table, and deploy before you add nodes")
 
 
 @warning
