@@ -301,10 +301,14 @@ def _container_script(machine: Machine) -> str:
 def _unit(machine: Machine) -> str:
     engine = " docker.service" if machine.engine == "docker" else ""
     download = f"ExecStartPre=/bin/sh -eu {CONFIG_DIRECTORY}/download.sh\n" if machine.downloads else ""
+    # A shutdown stops Docker next, which does not wait until this driver has sent the container's last lines.
+    # Source: `logStream.Close` in daemon/logger/awslogs of https://github.com/moby/moby (as of 2026-12).
+    flush_logs = "ExecStopPost=/bin/sleep 2\n" if machine.log_driver == "awslogs" else ""
     return render_template(
         "cluster/deployed/aether.service.in",
         engine=engine,
         download=download,
+        flush_logs=flush_logs,
         host_program=HOST_PROGRAM,
         stop_seconds=machine.stop_timeout_seconds + 30,
     )

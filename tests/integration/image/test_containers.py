@@ -18,7 +18,7 @@ from guests.guest import NEEDS_GUESTS, Guest
 from guests.node_image import NODE_JAR, push_node_image
 from guests.nodes import GRACEFUL_STOP, SECTIONS
 from guests.seeds import CLUSTER, VmStack
-from servers import TIMEOUT_SECONDS
+from servers import TIMEOUT_SECONDS, wait_for
 from synthesis import synthesized_stacks
 from vm_services import KEYS, REGISTRIES
 
@@ -104,7 +104,7 @@ def test_fargate_runs_a_node_and_the_manager(builder: Builder) -> None:
     manager = Task(guest, stack, "manager")
     manager.start()
     assert node.stop() in {0, 143}
-    assert GRACEFUL_STOP in guest.read_cloud_log()
+    wait_for(lambda: GRACEFUL_STOP in guest.read_cloud_log(), "the node's last lines in the cloud's log")
     manager.wait_until_healthy()
 
     def replace_task() -> None:
