@@ -69,22 +69,26 @@ class RealNodes:
             self._first_port = free.getsockname()[1] % 10000 + 20000
 
     def start_core_nodes(self) -> None:
-        """Start all core nodes, and wait for a leader. An election can deadlock: then start over, as supervisors do."""
+        """Start all core nodes. If an election deadlocks or a link is lost, start over, as supervisors do."""
         for _ in range(FORMATION_ATTEMPTS):
             self.close()
             self._start_until_ready()
-            if self._wait_for_leader():
+            if self._wait_until_formed():
                 return
-        raise AssertionError("the nodes have elected no leader")
+        raise AssertionError("the nodes have formed no complete cluster")
 
-    def _wait_for_leader(self) -> bool:
-        url = f"http://127.0.0.1:{self.management_port(1)}"
+    def _wait_until_formed(self) -> bool:
         for _ in range(ELECTION_SECONDS):
             with suppress(ApiError):
-                if read_membership(ManagementApi.connect(url, self.api_keys.partition(":")[0])).leader:
+                if all(map(self._has_joined, range(1, self.cluster.core_nodes + 1))):
                     return True
             time.sleep(1)
         return False
+
+    def _has_joined(self, number: int) -> bool:
+        url = f"http://127.0.0.1:{self.management_port(number)}"
+        nodes = read_membership(ManagementApi.connect(url, self.api_keys.partition(":")[0]))
+        return bool(nodes.leader) and len(nodes.connected_core) == self.cluster.core_nodes
 
     def _start_until_ready(self) -> None:
         for number, node_id in enumerate(self.cluster.node_ids, 1):
