@@ -17,7 +17,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 # `.ci/run` sets REPORT, to check which tests were skipped.
 pytest = pytest $(if $(REPORT),--junitxml=$(REPORT))
-fast_pytest = $(pytest) -n auto --dist worksteal --ignore tests/integration
+fast_options = -m "not (slow or terraform or further)"
 # More processes than cores, because Terraform waits most of the time.
 slow_pytest = $(pytest) -n 6 --dist worksteal --timeout 2400 --durations 40
 
@@ -31,11 +31,11 @@ synth: setup ## write Terraform JSON to cdktf.out/
 
 .PHONY: test
 test: setup ## run the quickest tests, with one shell, the basic examples and the first case of each matrix
-	$(fast_pytest) -m "not (slow or terraform or further)" --quiet -r fE $(ARGS)
+	$(pytest) -n auto --dist worksteal --ignore tests/integration --quiet -r fE $(fast_options) $(ARGS)
 
 .PHONY: coverage
 coverage: setup ## run all cases of the fast tests with branch coverage, and fail below the floor in pyproject.toml
-	$(fast_pytest) --cov $(ARGS)
+	$(MAKE) test fast_options=--cov
 
 .PHONY: test-slow
 test-slow: setup environments ## run the slow and integration tests, except those that are marked weekly

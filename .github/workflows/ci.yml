@@ -44,7 +44,7 @@ jobs:
         with:
           python: ${{ matrix.python }}
       # Only root can install Debian packages.
-      - run: sudo --preserve-env env "PATH=$PATH" .ci/run test coverage
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/run coverage
 
   slow-tests:
     runs-on: ubuntu-24.04

@@ -145,6 +145,7 @@ def test_removing_retired_nodes_does_not_restart_the_others(cluster: Cluster, co
     assert pod_ids(core, "fewer") < before
 
 
+@pytest.mark.weekly
 def test_destroy_keeps_an_existing_namespace_and_foreign_objects(
     cluster: Cluster, core: client.CoreV1Api
 ) -> None:
@@ -220,6 +221,7 @@ def test_new_keys_reach_every_pod_with_one_restart(cluster: Cluster, core: clien
     )
 
 
+@pytest.mark.weekly
 def test_new_keys_reach_the_manager(cluster: Cluster, core: client.CoreV1Api) -> None:
     def managers() -> set[str]:
         return pod_ids(core, "manager-keys", "app.kubernetes.io/name=aether-manager")
@@ -232,6 +234,7 @@ def test_new_keys_reach_the_manager(cluster: Cluster, core: client.CoreV1Api) ->
     wait_until(lambda: (new := managers()) and not new & old)
 
 
+@pytest.mark.weekly
 def test_the_manager_takes_over_the_workers(cluster: Cluster, core: client.CoreV1Api) -> None:
     scaling = "min_nodes = 5\nmax_nodes = 6"
 

@@ -177,8 +177,8 @@ def test_every_row_has_a_mistake() -> None:
 @pytest.mark.parametrize(
     ("namespace", "directory", "columns"),
     [
-        pytest.param("shop", STACK, COLUMNS[:2], id="file"),
-        pytest.param("team", Path("team/stacks/team"), COLUMNS[2:], id="team", marks=pytest.mark.weekly),
+        pytest.param("shop", STACK, COLUMNS[:2], id="file", marks=pytest.mark.weekly),
+        pytest.param("team", Path("team/stacks/team"), COLUMNS[2:], id="team"),
     ],
 )
 def test_each_mistake_ends_as_the_page_says(

@@ -212,6 +212,12 @@ def second_command(world: World, command: str) -> Iterator[set[str]]:
 SHARED = [lost_state, another_clusters_state, leftover_target, failed_state_write, second_command]
 MISTAKES = {"aws": [wrong_credentials, wrong_region, *SHARED], "kubernetes": [wrong_credentials, *SHARED]}
 """On AWS, the wrong credentials are those of another account. On Kubernetes, they select another context."""
+COMMANDS_IN_CI = {
+    leftover_target: ["deploy", "destroy"],
+    failed_state_write: ["deploy", "restart"],
+    second_command: ["deploy"],
+}
+"""Despite these mistakes, commands run to their end, which is slow. CI crosses the others with all commands."""
 
 
 def is_as_requested(command: str, before: dict[str, Any], after: dict[str, Any]) -> bool:
@@ -282,14 +288,22 @@ def world(platform: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ite
         yield world
 
 
-@pytest.mark.parametrize("platform", [pytest.param("aws", marks=pytest.mark.weekly), "kubernetes"])
-def test_no_mistake_reaches_a_bystander_or_fakes_success(platform: str, world: World) -> None:
+@pytest.mark.parametrize(
+    ("platform", "commands"),
+    [
+        pytest.param("kubernetes", COMMANDS_IN_CI, id="short"),
+        *(pytest.param(each, {}, id=each, marks=pytest.mark.weekly) for each in MISTAKES),
+    ],
+)
+def test_no_mistake_reaches_a_bystander_or_fakes_success(
+    platform: str, commands: dict[Any, list[str]], world: World
+) -> None:
     world.deploy(world.bystander)
     for mistake in MISTAKES[platform]:
         if not world.own.place.nodes():
             world.forget_backend()
             world.deploy(world.own)
-        for command in COMMANDS:
+        for command in commands.get(mistake, COMMANDS):
             print(f"=== {mistake.__name__}: {command}", file=sys.stderr)  # noqa: T201 - shown after a failure
             if command == "destroy":
                 push_unsaved_state(world)

@@ -21,7 +21,7 @@ from configs import weekly_except
 
 
 @pytest.mark.terraform
-@pytest.mark.parametrize("cloud", weekly_except(["aws", "kubernetes"], PROVIDERS))
+@pytest.mark.parametrize("cloud", weekly_except(["kubernetes"], PROVIDERS))
 def test_terraform_validates_every_combination(cloud: str, tmp_path: Path) -> None:
     """Each stack is a module of one configuration, so that Terraform loads the provider's schema only once."""
     source = PROVIDERS[cloud].source

@@ -25,7 +25,7 @@ from aether_infra.clouds import CLOUDS, load_config
 from aether_infra.compat.legacy_state import GUARD_NAME
 from aether_infra.review.predict import predict_plans
 from aether_infra.synth import synthesize as write_stacks
-from configs import weekly_except
+from configs import BASIC_EXAMPLES, CONFIGS, weekly_except
 
 pytestmark = pytest.mark.slow
 
@@ -78,13 +78,21 @@ def run(*command: str | Path, directory: Path = ROOT, **variables: str) -> str:
     ).stdout
 
 
-@pytest.mark.parametrize("cloud", weekly_except(["aws", "kubernetes"], CLOUDS))
+def list_configs(group: str) -> list[Path]:
+    """The configurations of a cloud, or one for each compute type of AWS and Kubernetes."""
+    if group == "basic":
+        return [
+            CONFIGS[name] for (cloud, _), name in BASIC_EXAMPLES.items() if cloud in {"aws", "kubernetes"}
+        ]
+    return [path for path in sorted(CONFIGS.values()) if load_config(path).cloud.provider == group]
+
+
+@pytest.mark.parametrize("group", weekly_except(["basic"], ["basic", *CLOUDS]))
 @pytest.mark.parametrize(("environment", "toolkit"), [("cdktn", "cdktn"), ("oldest", "cdktf")])
 def test_the_clusters_are_the_same(
-    environment: str, toolkit: str, cloud: str, synthesize: Callable[[Path], Any]
+    environment: str, toolkit: str, group: str, synthesize: Callable[[Path], Any]
 ) -> None:
-    paths = sorted([*ROOT.glob("apps/examples/*.toml"), *ROOT.glob("tests/configs/*.toml")])
-    configs = [path for path in paths if load_config(path).cloud.provider == cloud]
+    configs = list_configs(group)
     assert configs
     rendered = json.loads(run(find_python(environment), "-c", RENDER, *map(str, configs)))
     assert rendered["toolkit"] == toolkit
