@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import os
+import signal
 from collections.abc import Callable, Iterator
 from functools import cache, partial
 from pathlib import Path
@@ -27,11 +28,11 @@ settings.load_profile("same")
 os.environ["AETHER_TODAY"] = "2026-12-25"  # end-of-support warnings must not depend on when the tests run
 os.environ.pop("KUBECONFIG", None)  # it would change the synthesized stacks
 executables.QUIET_SECONDS = 3600  # a command's output must not depend on the machine's load
+# A shell's background job ignores Ctrl-C, and so would every command that a test interrupts.
+signal.signal(signal.SIGINT, signal.default_int_handler)
 
 # Less garbage collection saves 40 % of the CPU time of Terraform and its providers.
 os.environ.setdefault("GOGC", "400")
-# Pausing for each collection, and returning memory lazily, saves a further sixth.
-os.environ.setdefault("GODEBUG", "gcstoptheworld=1,madvdontneed=0")
 os.environ |= FAST_PLUGINS
 # The clouds' SDKs keep millions of objects alive, and every full collection visits all of them.
 gc.set_threshold(50_000, 20, 20)

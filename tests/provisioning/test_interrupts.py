@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import signal
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -70,7 +69,7 @@ def test_a_copy_never_replaces_a_newer_or_a_removed_state(content: str | None, s
 
 
 @pytest.fixture
-def terraform(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+def terraform(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A Terraform whose provider ignores the request to stop."""
     monkeypatch.chdir(tmp_path)
     executable = tmp_path / "terraform"
@@ -78,9 +77,6 @@ def terraform(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]
     executable.chmod(0o700)
     monkeypatch.setenv("TERRAFORM_BINARY_NAME", str(executable))
     monkeypatch.setattr("aether_infra.provisioning.terraform.GRACE_SECONDS", 0.05)
-    previous = signal.signal(signal.SIGINT, signal.default_int_handler)  # A background job ignores it.
-    yield
-    signal.signal(signal.SIGINT, previous)
 
 
 @pytest.mark.usefixtures("terraform")

@@ -238,10 +238,6 @@ def open_operator(directory: Path) -> Iterator[Operator]:
         patched.setenv("PATH", f"{os.environ.get('KUBERNETES_BIN', '')}{os.pathsep}{os.environ['PATH']}")
         patched.setattr("aether_infra.remote.polling.POLL_SECONDS", 0.5)
         patched.setattr("aether_infra.provisioning.health.PAUSE_SECONDS", 1)
-        # A background job ignores the signal, and so would its children.
-        running.callback(
-            signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler)
-        )
         running.enter_context(_serve_aether(patched))
         for name in REFUSALS:
             patched.setattr(refusals, name, _spy(name, operator.refused))
