@@ -269,6 +269,7 @@ def test_ec2_survives_failed_updates(project: Project, aws: str, tmp_path: Path)
     assert list_documents() == set()
 
 
+@pytest.mark.weekly
 def test_deploy_and_destroy_on_kubernetes(project: Project, tmp_path: Path) -> None:
     find_mirror("hashicorp/kubernetes/2.38.0")
     with control_plane(tmp_path) as kubeconfig:

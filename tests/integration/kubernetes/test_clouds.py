@@ -216,7 +216,7 @@ def assert_deployments_ready(api: client.ApiClient, namespace: str) -> bool:
         ("aws-eks-production", 5),
         pytest.param("azure-production", 5, marks=pytest.mark.weekly),
         pytest.param("digitalocean-production", 5, marks=pytest.mark.weekly),
-        ("gcp-manager", 3),
+        pytest.param("gcp-manager", 3, marks=pytest.mark.weekly),
         pytest.param("gcp-production", 5, marks=pytest.mark.weekly),
         pytest.param("oracle-production", 5, marks=pytest.mark.weekly),
     ],

@@ -305,7 +305,8 @@ def test_the_printed_remedy_works(scenario: Scenario, operator: Operator) -> Non
     assert operator.reached == scenario.refusals
 
 
-@pytest.mark.parametrize("presses", [pytest.param(1, marks=pytest.mark.weekly), 2])
+@pytest.mark.weekly
+@pytest.mark.parametrize("presses", [1, 2])
 def test_ctrl_c_at_each_stage_is_no_dead_end(presses: int, operator: Operator) -> None:
     operator.start_over()
     operator.configure({UNSCHEDULABLE: "missing"})
