@@ -27,7 +27,7 @@ START_SECONDS = 300
 """Startup timeout, which allows for a busy host."""
 PAUSE_SECONDS = 5
 """Delay between the starts of two core nodes. It makes the leader election more reliable."""
-ELECTION_SECONDS = 30
+FORMATION_SECONDS = 60
 FORMATION_ATTEMPTS = 4
 OPTIONS = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
 
@@ -72,13 +72,13 @@ class RealNodes:
         """Start all core nodes. If an election deadlocks or a link is lost, start over, as supervisors do."""
         for _ in range(FORMATION_ATTEMPTS):
             self.close()
-            self._start_until_ready()
+            self._start_in_order()
             if self._wait_until_formed():
                 return
         raise AssertionError("the nodes have formed no complete cluster")
 
     def _wait_until_formed(self) -> bool:
-        for _ in range(ELECTION_SECONDS):
+        for _ in range(FORMATION_SECONDS):
             with suppress(ApiError):
                 if all(map(self._has_joined, range(1, self.cluster.core_nodes + 1))):
                     return True
@@ -87,19 +87,19 @@ class RealNodes:
 
     def _has_joined(self, number: int) -> bool:
         url = f"http://127.0.0.1:{self.management_port(number)}"
-        nodes = read_membership(ManagementApi.connect(url, self.api_keys.partition(":")[0]))
+        api = ManagementApi.connect(url, self.api_keys.partition(":")[0])
+        api.send("GET", "/health/ready")  # raises an ApiError until it is
+        nodes = read_membership(api)
         return bool(nodes.leader) and len(nodes.connected_core) == self.cluster.core_nodes
 
-    def _start_until_ready(self) -> None:
+    def _start_in_order(self) -> None:
         for number, node_id in enumerate(self.cluster.node_ids, 1):
             self._start(node_id, "core", number)
-            self._wait_for(number, "live")
+            self._wait_until_live(number)
             time.sleep(PAUSE_SECONDS)
-        for number in range(1, self.cluster.core_nodes + 1):
-            self._wait_for(number, "ready")
 
-    def _wait_for(self, number: int, state: str) -> None:
-        url = f"http://127.0.0.1:{self.management_port(number)}/health/{state}"
+    def _wait_until_live(self, number: int) -> None:
+        url = f"http://127.0.0.1:{self.management_port(number)}/health/live"
         instance = self.instances[f"machine-{number}"]
         for _ in range(START_SECONDS):
             assert instance.process.poll() is None, f"node {number} exited"
@@ -107,7 +107,7 @@ class RealNodes:
                 if httpx.get(url, timeout=5).is_success:
                     return
             time.sleep(1)
-        raise AssertionError(f"node {number} is not {state}")
+        raise AssertionError(f"node {number} is not live")
 
     def management_port(self, number: int) -> int:
         return self._first_port + 5 * number
