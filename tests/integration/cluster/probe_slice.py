@@ -10,6 +10,7 @@ from pathlib import Path
 
 DEMO = Path(__file__).parents[3] / "applications/demo"
 DEMO_JAR = "demo-hello-1.0.0.jar"
+MANIFEST = "META-INF/MANIFEST.MF"
 SLICES = Path(__file__).with_name("slices")
 
 
@@ -46,6 +47,22 @@ def build_probe(name: str, directory: Path, java: Path, node_jar: Path) -> list[
     files["demo/HelloRoutes.class"] = replace_constant(files["demo/HelloRoutes.class"], "get", "post")
     files["META-INF/slice/Hello.manifest"] = files["META-INF/slice/Hello.manifest"].replace(b"=GET", b"=POST")
     return [write_jar(directory / DEMO_JAR, files), DEMO / "blueprint.toml"]
+
+
+def change_version(jar: Path, version: str, *, is_broken: bool = False) -> list[Path]:
+    """Copy a build of the demo with another version. A broken one names a class that it lacks.
+
+    Returns:
+        The arguments of `aether-infra app deploy`.
+    """
+    with zipfile.ZipFile(jar) as source:
+        files = {path: source.read(path) for path in source.namelist()}
+    files[MANIFEST] = files[MANIFEST].replace(b"1.0.0", version.encode())
+    if is_broken:
+        files[MANIFEST] = files[MANIFEST].replace(b"demo.HelloFactory", b"demo.NoFactory")
+    blueprint = jar.with_name(f"{version}.toml")
+    blueprint.write_text((DEMO / "blueprint.toml").read_text("utf-8").replace("1.0.0", version), "utf-8")
+    return [write_jar(jar.with_name(f"{version}.jar"), files), blueprint]
 
 
 def build_ping(directory: Path, java: Path, node_jar: Path) -> Path:

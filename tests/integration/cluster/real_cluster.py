@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 import sys
@@ -11,7 +12,7 @@ from http import HTTPStatus
 from pathlib import Path
 
 from local_cluster import FOREVER, OPERATOR_KEY, Cluster, Node, containers, log, main, read_artifact
-from probe_slice import build_probe, pad_jar
+from probe_slice import build_probe, change_version, pad_jar
 
 from aether_infra.errors import AetherInfraError
 from aether_infra.operations.health import check_cluster
@@ -35,14 +36,21 @@ def call_probe(node: Node, seconds: int = 0) -> str | int:
     return content["message"] if status == HTTPStatus.OK else status
 
 
-def deploy_with_cli(node: Node, files: Sequence[Path]) -> None:
-    command = [Path(sys.executable).with_name("aether-infra"), "app", "deploy", *files]
-    subprocess.run(
-        [*command, "--url", url_of(node), "--timeout", "300"],
+def run_cli(node: Node, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
+    done = subprocess.run(
+        [Path(sys.executable).with_name("aether-infra"), *arguments, "--url", url_of(node)],
         env=os.environ | {"AETHER_API_KEY": OPERATOR_KEY},
-        check=True,
+        capture_output=True,
+        text=True,
+        check=False,
         timeout=700,
     )
+    log(done.stderr + done.stdout)
+    return done
+
+
+def deploy_with_cli(node: Node, files: Sequence[Path]) -> None:
+    run_cli(node, "app", "deploy", *files, "--timeout", "300").check_returncode()
 
 
 class RealCluster(Cluster):
@@ -57,6 +65,34 @@ class RealCluster(Cluster):
         files = build_probe(self.build, self.options.logs, self.options.java, self.options.jar)
         deploy_with_cli(through or self.nodes[0], files)
         log(f"{self.build} deployed")
+
+    def update(self) -> None:
+        """Deploy the next version of the probe. It must replace the first one on every core node."""
+        self.build = "second version"
+        jar, _ = build_probe(self.build, self.options.logs, self.options.java, self.options.jar)
+        deploy_with_cli(self.nodes[0], change_version(jar, "1.1.0"))
+        self.wait_for_status()
+        (application,) = json.loads(run_cli(self.nodes[0], "app", "list", "--json").stdout)
+        instances = {node.id: "ACTIVE" for node in self.nodes}
+        assert application == {
+            "application": "com.example:demo",
+            "complete": True,
+            "slices": [{"artifact": "com.example:demo-hello:1.1.0", "wanted": 3, "instances": instances}],
+            "rollback_target": "com.example:demo:1.0.0",
+        }
+
+    def fail_update(self) -> None:
+        """Deploy a version that cannot start. The previous one must serve again."""
+        jar, _ = build_probe("broken version", self.options.logs, self.options.java, self.options.jar)
+        failed = run_cli(self.nodes[0], "app", "deploy", *change_version(jar, "1.2.0", is_broken=True))
+        assert failed.returncode == 1
+        assert "Failed to load class: demo.NoFactory" in failed.stderr
+        self.wait_for_status()
+
+    def delete_probe(self) -> None:
+        """Delete the probe. No application may remain."""
+        run_cli(self.nodes[0], "app", "delete", "demo", "--yes").check_returncode()
+        assert json.loads(run_cli(self.nodes[0], "app", "list", "--json").stdout) == []
 
     def deploy_large(self) -> None:
         """Deploy the application in a JAR of 1 MiB, which Aether spreads over the nodes in parts of 64 KiB."""

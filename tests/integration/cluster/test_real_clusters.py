@@ -44,6 +44,11 @@ def test_each_guarantee_about_workers_once(scenario):
     scenario(Step.WORKER, Step.SLOW_REQUEST, Outage(seconds=180), OnNode("split", 1))
 
 
+def test_an_application_is_updated_or_rolled_back(scenario):
+    """Aether can leave an instance loading, so this guarantee needs the supervisors."""
+    scenario(Step.UPDATE, Step.FAIL_UPDATE, Step.DELETE_PROBE)
+
+
 def test_a_worker_beside_a_cut_off_core_node_forms_no_second_quorum(scenario):
     """The first partition cuts off the leader with two established workers."""
     scenario(Step.WORKER, Step.WORKER, *repeat("split", 5))
