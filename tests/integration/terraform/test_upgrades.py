@@ -69,6 +69,17 @@ def test_an_upgrade_loses_nothing(version: str, example: str) -> None:
     assert deleted <= {*REVISIONS.split(), DROPPED, STORAGE_CLASS}
 
 
+@pytest.mark.parametrize("version", sorted(IN_CI))
+def test_an_upgrade_updates_no_ssm_document_in_place(version: str) -> None:
+    """The provider can ignore a return to a document's earlier content, so a downgrade would never be complete."""
+    released = VERSIONS[version]["aws-ec2"]
+    cost = compare(released["stacks"], synthesized_stacks(released["config"]))
+    existing = {
+        f"aws_ssm_document.{name}" for name in released["stacks"]["aws"]["resource"]["aws_ssm_document"]
+    }
+    assert [each.address for each in cost.changed if each.address in existing and not each.deletes] == []
+
+
 def older_stack(example: str, stack: str) -> dict[str, Any]:
     """The resources of a stack of commit 7788614, without arguments."""
     resources: dict[str, Any] = {}

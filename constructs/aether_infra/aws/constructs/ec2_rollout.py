@@ -86,15 +86,7 @@ class Rollout:
             content=_document_content(scope, cluster, user_data, programs),
         )
         self._cluster = cluster
-        self._check = SsmDocument(
-            scope,
-            "quorum-check",
-            # Change the name with the format of the output. The provider can ignore a return to a document's earlier
-            # content (DuplicateDocumentContent), and the previous release's gate would then misread the output.
-            name=f"aether-{cluster.name}-node-states",
-            document_type="Command",
-            content=_shell_document("check", quorum_check_command()[-1], CHECK_SECONDS),
-        )
+        self._check = _add_check_document(scope, cluster)
         gate = _add_gate(Construct(scope, "rollout"), cluster.name, logs)
         self._order = RolloutOrder(gate, cluster, security_group)
 
@@ -166,6 +158,21 @@ def add_worker_document(scope: Construct, cluster: AetherCluster, user_data: str
         lifecycle=TerraformResourceLifecycle(create_before_destroy=True),
     )
     return encode_base64(worker_user_data(document.name, region(scope)))
+
+
+def _add_check_document(scope: Construct, cluster: AetherCluster) -> SsmDocument:
+    """Add the document that reports the state of each core node."""
+    script = quorum_check_command()[-1]
+    # Each script has its own name, because the provider can ignore a return to a document's earlier content
+    # (DuplicateDocumentContent). After a downgrade, the newer script would stay, and every plan would show a change.
+    digest = sha256(script.encode()).hexdigest()[:8]
+    return SsmDocument(
+        scope,
+        "quorum-check",
+        name=f"aether-{cluster.name}-{digest}-node-states",
+        document_type="Command",
+        content=_shell_document("check", script, CHECK_SECONDS),
+    )
 
 
 def _digest(user_data: str, programs: str) -> str:
