@@ -22,9 +22,12 @@ def compile_demo(
     compiled = classes / "demo/Hello.class"
     if not compiled.exists():
         subprocess.run([javac, "-cp", node_jar, "-d", classes, source], check=True, timeout=300)
-    with zipfile.ZipFile(DEMO / DEMO_JAR) as demo:
-        files = {path: demo.read(path) for path in demo.namelist()}
-    return files | {"demo/Hello.class": compiled.read_bytes()}
+    return read_jar(DEMO / DEMO_JAR) | {"demo/Hello.class": compiled.read_bytes()}
+
+
+def read_jar(source: Path) -> dict[str, bytes]:
+    with zipfile.ZipFile(source) as jar:
+        return {path: jar.read(path) for path in jar.namelist()}
 
 
 def write_jar(target: Path, files: dict[str, bytes]) -> Path:
@@ -55,8 +58,7 @@ def change_version(jar: Path, version: str, *, is_broken: bool = False) -> list[
     Returns:
         The arguments of `aether-infra app deploy`.
     """
-    with zipfile.ZipFile(jar) as source:
-        files = {path: source.read(path) for path in source.namelist()}
+    files = read_jar(jar)
     files[MANIFEST] = files[MANIFEST].replace(b"1.0.0", version.encode())
     if is_broken:
         files[MANIFEST] = files[MANIFEST].replace(b"demo.HelloFactory", b"demo.NoFactory")

@@ -36,7 +36,7 @@ def call_probe(node: Node, seconds: int = 0) -> str | int:
     return content["message"] if status == HTTPStatus.OK else status
 
 
-def run_cli(node: Node, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
+def try_cli(node: Node, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
     done = subprocess.run(
         [Path(sys.executable).with_name("aether-infra"), *arguments, "--url", url_of(node)],
         env=os.environ | {"AETHER_API_KEY": OPERATOR_KEY},
@@ -50,7 +50,7 @@ def run_cli(node: Node, *arguments: str | Path) -> subprocess.CompletedProcess[s
 
 
 def deploy_with_cli(node: Node, files: Sequence[Path]) -> None:
-    run_cli(node, "app", "deploy", *files, "--timeout", "300").check_returncode()
+    try_cli(node, "app", "deploy", *files, "--timeout", "300").check_returncode()
 
 
 class RealCluster(Cluster):
@@ -72,7 +72,7 @@ class RealCluster(Cluster):
         jar, _ = build_probe(self.build, self.options.logs, self.options.java, self.options.jar)
         deploy_with_cli(self.nodes[0], change_version(jar, "1.1.0"))
         self.wait_for_status()
-        (application,) = json.loads(run_cli(self.nodes[0], "app", "list", "--json").stdout)
+        (application,) = json.loads(try_cli(self.nodes[0], "app", "list", "--json").stdout)
         instances = {node.id: "ACTIVE" for node in self.nodes}
         assert application == {
             "application": "com.example:demo",
@@ -84,15 +84,15 @@ class RealCluster(Cluster):
     def fail_update(self) -> None:
         """Deploy a version that cannot start. The previous one must serve again."""
         jar, _ = build_probe("broken version", self.options.logs, self.options.java, self.options.jar)
-        failed = run_cli(self.nodes[0], "app", "deploy", *change_version(jar, "1.2.0", is_broken=True))
+        failed = try_cli(self.nodes[0], "app", "deploy", *change_version(jar, "1.2.0", is_broken=True))
         assert failed.returncode == 1
         assert "Failed to load class: demo.NoFactory" in failed.stderr
         self.wait_for_status()
 
     def delete_probe(self) -> None:
         """Delete the probe. No application may remain."""
-        run_cli(self.nodes[0], "app", "delete", "demo", "--yes").check_returncode()
-        assert json.loads(run_cli(self.nodes[0], "app", "list", "--json").stdout) == []
+        try_cli(self.nodes[0], "app", "delete", "demo", "--yes").check_returncode()
+        assert json.loads(try_cli(self.nodes[0], "app", "list", "--json").stdout) == []
 
     def deploy_large(self) -> None:
         """Deploy the application in a JAR of 1 MiB, which Aether spreads over the nodes in parts of 64 KiB."""
