@@ -318,7 +318,7 @@ def test_unchanged_application_lists_its_routes(build, monkeypatch, capsys):
 
 
 @pytest.mark.usefixtures("fake")
-def test_an_empty_route_table_is_reported_only_if_nothing_has_stopped(build, monkeypatch, capsys):
+def test_an_empty_route_table_after_an_update_leaves_the_routes_unconfirmed(build, monkeypatch, capsys):
     monkeypatch.setattr(responses, "read_routes", lambda _: [])
     assert run(["app", "deploy", *build()]) == 0
     assert "published 0 of the 1 routes" in capsys.readouterr().err
@@ -326,6 +326,7 @@ def test_an_empty_route_table_is_reported_only_if_nothing_has_stopped(build, mon
     output = capsys.readouterr()
     assert "GET /hello/{name}" in output.out
     assert "published" not in output.err
+    assert "warning: cannot confirm the routes" in output.err
 
 
 @pytest.mark.parametrize("newline", [b"\r", b"\r\n"])

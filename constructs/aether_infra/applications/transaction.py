@@ -113,7 +113,7 @@ class Transaction:
             report(f"{name} is unchanged")
             return self._describe(old), responses.read_routes(self.api) if new.routes is None else new.routes
         published = self._replace(name, new, migrates=True, rollback_target=rollback_target)
-        return self._describe(new.version), _select_published(new.routes, published)
+        return self._describe(new.version), _select_published(new.routes, published, is_update=bool(old))
 
     def roll_back(self, name: str) -> Application:
         """Swap the current and the previous version."""
@@ -146,7 +146,7 @@ class Transaction:
     def _replace(
         self, name: str, new: Package, *, migrates: bool, rollback_target: Version | None = None
     ) -> list[Route] | None:
-        """Return the routes that the new instances have published, or None if that is unknown."""
+        """Return the routes that the new instances have published, or None if no instance has changed."""
         self._check_owners(name, new.version)
         self._ledger.check_writable()
         current = self.record.current.get(name)
@@ -168,10 +168,6 @@ class Transaction:
             raise CommandError(f"{error}\n{self._undo(old, new, undo)}") from None
         # Aether lists only the routes of instances that have started since the last stop, such as that of a copy.
         published = responses.read_routes(self.api) if undo else None
-        if old and not published:
-            published = (
-                None  # An old instance that stops late empties the list, although the routes still work.
-            )
         if finish:
             finish()
         self._strategy.clean_up(new.version)
@@ -264,10 +260,18 @@ def _all_serve(api: ManagementApi, record: Record) -> bool:
     return all(each.active for found in observed.describe(api, record, 1) for each in found.slices)
 
 
-def _select_published(declared: Sequence[Route] | None, published: Sequence[Route] | None) -> Sequence[Route]:
+def _select_published(
+    declared: Sequence[Route] | None, published: Sequence[Route] | None, *, is_update: bool
+) -> Sequence[Route]:
     """Those of the declared routes that the cluster serves. None stands for routes that are unknown."""
     if declared is None or published is None:
         return declared or published or []
+    if is_update and declared and not published:
+        report(
+            "warning: cannot confirm the routes, because Aether lists none. An old instance that stops late "
+            "empties the list, although the routes still work. Send a request to check them"
+        )
+        return declared
     routes = [route for route in declared if any(each.covers(route) for each in published)]
     if len(routes) < len(declared):
         report(
