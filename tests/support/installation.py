@@ -13,6 +13,7 @@ import pytest
 from doc_pages import ROOT, blocks
 
 GUIDE = ROOT / "docs/how-to/install.md"
+README = ROOT / "README.md"
 SECONDS = 1800
 UTILITIES = ("basename", "bash", "dirname", "git", "realpath", "sed", "sh", "uname")
 """All that the computer has, besides Python and one installer. It has neither Node.js nor a compiler."""

@@ -19,8 +19,9 @@ import pytest
 from attrs import define
 from botocore.exceptions import ClientError
 from control_plane import connect, control_plane, wait_until
+from doc_pages import blocks
 from emulators import run_emulator
-from installation import GUIDE, Computer, find_uv, read_commands
+from installation import README, Computer, find_uv, read_commands
 from pipeline_policies import find_denied, read_calls
 from provider_mirror import FAST_PLUGINS
 from real_terraform import find_mirror
@@ -33,6 +34,7 @@ SECONDS = 3600
 """Deadline of a test, and of any one command: the acceptance test deploys and destroys in a single command."""
 pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(SECONDS)]
 ROOT = Path(__file__).parents[3]
+DEFAULT_REGION = "us-west-2"
 EC2 = f"""
 cluster.name = "shop"
 cloud.image = "{DEFAULT_IMAGE}"
@@ -178,12 +180,12 @@ def destroy(project: Project, url: str, log: Path) -> None:
     assert count_vpcs(url) == 0
 
 
-def connect_to_aws(service: str, url: str) -> Any:
-    return boto3.Session("test", "test", region_name="us-west-2").client(service, endpoint_url=url)
+def connect_to_aws(service: str, url: str, region: str = DEFAULT_REGION) -> Any:
+    return boto3.Session("test", "test", region_name=region).client(service, endpoint_url=url)
 
 
-def count_vpcs(url: str) -> int:
-    return sum(not each["IsDefault"] for each in connect_to_aws("ec2", url).describe_vpcs()["Vpcs"])
+def count_vpcs(url: str, region: str = DEFAULT_REGION) -> int:
+    return sum(not each["IsDefault"] for each in connect_to_aws("ec2", url, region).describe_vpcs()["Vpcs"])
 
 
 def test_fargate_survives_failed_updates_and_a_lost_state(project: Project, aws: str, tmp_path: Path) -> None:
@@ -225,9 +227,9 @@ def test_fargate_survives_failed_updates_and_a_lost_state(project: Project, aws:
 
 @pytest.fixture
 def computer(tmp_path: Path) -> Computer:
-    """A computer on which the installation guide has been followed."""
-    computer = Computer(tmp_path / "computer", "uv", "git")
-    computer.run(read_commands(GUIDE, "$ uv "))
+    """A computer on which README's commands have installed the wheel and cdktf."""
+    computer = Computer(tmp_path / "computer", "uv", "wheel")
+    computer.run(read_commands(README, "install-cdktf"))
     return computer
 
 
@@ -241,10 +243,13 @@ def test_cdktf_alone_creates_and_deletes_a_cluster(computer: Computer, project: 
         managed = (each for each in state["resources"] if each["mode"] == "managed")
         return [each["name"] for each in managed if each["type"].startswith("aws_")]
 
-    project.run(
-        "aether-infra init --cloud aws --name shop --access-logs=false --flow-logs=false --nat single --yes"
-    )
-    assert "url = http" in project.run("cdktf deploy aws --auto-approve").strip().splitlines()[-1]
+    init, deploy = read_commands(README, "init --cloud aws").splitlines()
+    project.run(init)
+    project.run(read_commands(README, "cdktf synth"))
+    project.edit("[cloud.aws]\n", '[cloud.aws]\narchitecture = "arm64"\n')
+    assert [project.run("aether-infra diff cdktf.out")] == blocks(README, "text")
+    assert "url = http" in project.run(f"{deploy} --auto-approve").strip().splitlines()[-1]
+    assert count_vpcs(aws, "us-east-2") == 1
     deployed = list_resources()
     output = project.run("cdktf destroy aws --auto-approve", 1)
     assert output.count("Instance cannot be destroyed") == 1
@@ -252,9 +257,9 @@ def test_cdktf_alone_creates_and_deletes_a_cluster(computer: Computer, project: 
     project.edit("[cloud]\n", "[cloud]\nprotect = false\n")
     assert "Nothing was deleted" in project.run("cdktf destroy aws --auto-approve", 1)
     assert list_resources() == deployed
-    project.run("cdktf deploy aws --auto-approve")
-    project.run("cdktf destroy aws --auto-approve")
-    assert (list_resources(), count_vpcs(aws)) == ([], 0)
+    for command in read_commands(README, "cdktf destroy").splitlines():
+        project.run(f"{command} --auto-approve")
+    assert (list_resources(), count_vpcs(aws, "us-east-2")) == ([], 0)
 
 
 @pytest.mark.weekly

@@ -14,10 +14,9 @@ from pathlib import Path
 
 import pytest
 from doc_pages import ROOT, blocks
-from installation import GUIDE, SECONDS, Computer, read_commands
+from installation import GUIDE, README, SECONDS, Computer, read_commands
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(SECONDS)]
-README = ROOT / "README.md"
 NO_TERRAFORM = "Unable to determine Terraform version"
 """The guide says that cdktf prints this, and continues."""
 
