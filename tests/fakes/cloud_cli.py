@@ -156,7 +156,7 @@ COMMANDS = {
     "kubectl label": {"--kubeconfig", "--context", "--namespace", "--overwrite"},
     "kubectl delete node": set(),
     "kubectl delete pod": {
-        "-n", "--selector", "--kubeconfig", "--context", "--namespace", "--ignore-not-found", "--force",
+        "-n", "--selector", "--kubeconfig", "--context", "--namespace", "--ignore-not-found", "--force", "--wait",
     },
     "kubectl delete pvc": {"-n", "--wait"},
     "kubectl config view": {"--kubeconfig", "--context", "--namespace", "--minify", "--output"},

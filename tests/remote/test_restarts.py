@@ -105,6 +105,16 @@ def test_kubernetes_deletes_all_pods_in_one_call(deployed: Deployment) -> None:
     ]
 
 
+def test_a_deletion_waits_for_the_old_pods_but_not_for_new_ones_of_their_name(deployed: Deployment) -> None:
+    stages = [["kubectl delete pod", {}], ["kubectl get pods", {}], ["kubectl get pods", pods("new")]]
+    deployed.create("kubernetes", pods("old") | {"kubectl delete pod *": "", "then": stages})
+    with open_access(Target().find()) as access:
+        access.nodes.delete(access.nodes.find("core"))
+        assert [node.target for node in access.nodes.find("core")] == ["new-0", "new-1", "new-2"]
+    [call] = deployed.calls("kubectl delete pod")
+    assert call["options"]["--wait"] == "false"
+
+
 @pytest.mark.parametrize(("output", "code"), [(DONE, 0), ("it has not rejoined", 1)])
 @pytest.mark.parametrize("case", ["aws-ec2", "azure-vm", "gcp-vm", "droplets"])
 def test_a_vm_restart_fails_unless_its_script_completes(

@@ -19,7 +19,9 @@ from guests.node_image import NODE_JAR
 from real_pods.cluster import PodCluster, run_pod_cluster
 from real_terraform import TIMEOUT_SECONDS, find_mirror
 
+from aether_infra.cli.target import Target
 from aether_infra.kubernetes.constructs.resource import VERSION
+from aether_infra.operations.connection import open_access
 from aether_infra.remote.management_api import ApiError, ManagementApi
 
 pytestmark = [
@@ -115,5 +117,6 @@ def test_a_version_that_is_deployed_after_a_restore_survives_a_restart_of_all_no
     assert "is unchanged" in cli("app", "restore", "data.tar", "--yes")
 
     release("2.0.0")
-    kubectl("delete pods --all")
+    with open_access(Target().find()) as access:
+        access.nodes.delete(access.nodes.find("core"))
     assert_serves(cluster, key, "2.0.0")

@@ -231,9 +231,19 @@ class Pods(Inventory):
         return [each for pod in pods for each in pod.list_restarts()]
 
     def delete(self, nodes: Sequence[PlatformNode]) -> None:
-        """Delete pods, and wait until they are gone."""
+        """Delete pods, and wait until they are gone.
+
+        kubectl's own wait can hang if a StatefulSet has already created a new pod of the same name. Source:
+        https://github.com/kubernetes/kubernetes/issues/135562
+        """
         names = (node.name for node in nodes)
-        self.api.kubectl.run("delete pod --ignore-not-found", *names, timeout=SCRIPT_SECONDS)
+        self.api.kubectl.run("delete pod --ignore-not-found --wait=false", *names, timeout=SCRIPT_SECONDS)
+        wait_until(partial(self._describe_remaining, nodes), SCRIPT_SECONDS)
+
+    def _describe_remaining(self, deleted: Sequence[PlatformNode]) -> str:
+        pods = self.api.find(list[KubernetesObject], "pods", f"{INSTANCE}={self.api.cluster.name}")
+        uids = {pod.metadata.uid for pod in pods}
+        return next((f"{node.name} has not stopped" for node in deleted if node.target in uids), "")
 
 
 @frozen
