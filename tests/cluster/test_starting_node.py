@@ -63,7 +63,18 @@ def test_a_new_node_is_live_between_two_dials_of_the_previous_one(shell, java_se
 )
 def test_the_leader_drains_no_node_that_has_just_returned(shell, status, is_drained):
     commands = f"""read_status() {{ {status}; }}; is_on_duty() {{ :; }}; admin_request() {{ echo "$1" >&3; }}
-        relieve_dead_leader 3>&1"""
+        write_probe() {{ :; }}; relieve_dead_leader 3>&1"""
+    assert ("drain/b" in shell(commands, leader="a", members="a\nc")) == is_drained
+
+
+@pytest.mark.parametrize(
+    ("write", "is_drained"),
+    [(":", True), ("false", False), ("returned=b", False)],
+    ids=["commits", "hangs", "commits when the node returns"],
+)
+def test_the_leader_sends_no_drain_that_would_commit_late(shell, write, is_drained):
+    commands = f"""read_status() {{ members=$returned; }}; is_on_duty() {{ :; }}; admin_request() {{ echo "$1" >&3; }}
+        write_probe() {{ {write}; }}; relieve_dead_leader 3>&1"""
     assert ("drain/b" in shell(commands, leader="a", members="a\nc")) == is_drained
 
 

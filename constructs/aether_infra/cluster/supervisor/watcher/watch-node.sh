@@ -40,11 +40,14 @@ is_still_away() ( # node id
 )
 # A leader that has stopped remains ON_DUTY in the cluster state. When it returns, it is assigned work before it has
 # synced, and never becomes active. So the next leader drains it.
+#
+# A write that hangs still commits when writes work again, and a late drain would evict the instances of a node that has
+# returned. `can_write` can be a minute old, so a test write goes first.
 relieve_dead_leader() {
     [ -n "$API_DRAIN" ] && [ "$leader" = "$NODE_ID" ] || return
     for id in $(core_ids); do
         if has_line "$members" "$id"; then continue; fi
-        if is_on_duty 127.0.0.1 "$id" && is_still_away "$id"; then
+        if is_on_duty 127.0.0.1 "$id" && write_probe "$(now)" && is_still_away "$id"; then
             admin_request "$(route "$API_DRAIN" "$id")" -T "$WRITE_TIMEOUT" -t 1 --post-data '' >/dev/null
         fi
     done
