@@ -11,7 +11,7 @@ import pytest
 
 from aether_infra.cluster.cluster import AetherCluster, supervisor_source
 from aether_infra.cluster.releases import RELEASES
-from aether_infra.cluster.supervisor import ROLE_SCRIPTS
+from aether_infra.cluster.supervisor import ROLE_SCRIPTS, read_source
 from aether_infra.cluster.supervisor.launcher import compress, render_launcher
 from aether_infra.operations.logs import CANNOT_START
 
@@ -58,10 +58,14 @@ def list_functions(source: str) -> set[str]:
 @pytest.mark.parametrize("role", ROLE_SCRIPTS)
 @pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
 def test_a_role_calls_no_function_that_it_lacks(release, role) -> None:
-    cluster = AetherCluster(name="shop", release=release, max_concurrent_requests=1)
-    source = supervisor_source(cluster, role, on_kubernetes=True)
-    missing = list_functions(supervisor_source(cluster, on_kubernetes=True)) - list_functions(source)
-    assert bool(missing) == release.restart_policy.is_rolling
+    """Nor does a cluster without the proxy, or outside Kubernetes."""
+    source = supervisor_source(AetherCluster(name="shop", release=release), role)
+    with_proxy = AetherCluster(name="shop", release=release, max_concurrent_requests=1)
+    missing = list_functions(supervisor_source(with_proxy, on_kubernetes=True)) - list_functions(source)
+    assert missing
     for_others = {"core": 'if [ "$is_core" = no ]', "worker": 'if [ "$is_core" = yes ]'}[role]
-    calls = [line for line in source.splitlines() if missing.intersection(re.findall(r"\w+", line))]
-    assert [line for line in calls if not line.startswith(for_others)] == []
+    for line in source.splitlines():
+        calls = missing.intersection(re.findall(r"\w+", line))
+        if guard := re.search(r"\bincludes ([\w.-]+)", line):
+            calls -= list_functions(read_source(guard[1]))
+        assert not calls or line.startswith(for_others)

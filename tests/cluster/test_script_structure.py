@@ -7,13 +7,15 @@ from collections import Counter
 
 import pytest
 
-from aether_infra.cluster.scripts import read_script, strip_comments
+from aether_infra.cluster.scripts import COMMENT, read_script, strip_comments
 from aether_infra.cluster.supervisor import (
     FIXED_ID_SCRIPTS,
+    INCLUDES_COMMAND,
     SLOT_SCRIPTS,
     STANDALONE_SCRIPTS,
     add_proxy_script,
     read_source,
+    render_supervisor,
 )
 
 SUPERVISORS = [add_proxy_script(each) for each in (FIXED_ID_SCRIPTS, SLOT_SCRIPTS, STANDALONE_SCRIPTS)]
@@ -91,3 +93,29 @@ def test_no_two_functions_share_a_name() -> None:
 @pytest.mark.parametrize("name", SOURCES)
 def test_no_condition_joins_strings(name: str) -> None:
     assert not re.findall(r'(?:\[|\[ -[nz]|case) "?\$\w+\$.*', SOURCES[name])
+
+
+@pytest.mark.parametrize("scripts", SUPERVISORS, ids=lambda scripts: scripts[-1])
+@pytest.mark.parametrize(
+    "comment", ["", " # $API_DRAIN, awk -f jar-path.awk, print_agent X, includes json.sh"]
+)
+def test_no_comment_or_indentation_changes_the_program(scripts, comment, monkeypatch) -> None:
+    def read_edited(name: str) -> str:
+        return "".join(f"  {COMMENT.sub('', line)}{comment}\n\n" for line in read_source(name).splitlines())
+
+    before = render_supervisor(scripts)
+    monkeypatch.setattr("aether_infra.cluster.supervisor.read_source", read_edited)
+    assert render_supervisor.__wrapped__(scripts) == before
+
+
+def test_a_script_asks_only_for_scripts_that_exist() -> None:
+    code = strip_comments("".join(SOURCES.values()))
+    asked = INCLUDES_COMMAND.findall(code)
+    assert len(asked) == code.count("includes ")
+    assert {*asked} <= SOURCES.keys()
+
+
+@pytest.mark.parametrize(("with_proxy", "printed"), [(True, "yes\n"), (False, "no\n")])
+def test_a_supervisor_knows_its_scripts_whatever_the_environment_says(shell, with_proxy, printed) -> None:
+    commands = "includes run-proxy.sh && echo yes || echo no"
+    assert shell(commands, "", {"OPTIONAL_SCRIPTS": "run-proxy.sh"}, with_proxy=with_proxy) == printed

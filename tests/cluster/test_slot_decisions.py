@@ -9,7 +9,7 @@ import pytest
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.supervisor import SLOT_SCRIPTS, join_scripts, render_supervisor
 
-SCRIPT = render_supervisor(("basics.sh", "timeouts.sh", "slot-protocol.sh", "decide-slot.sh"))
+SCRIPT = render_supervisor(("basics.sh", "slot-timeouts.sh", "slot-protocol.sh", "decide-slot.sh"))
 A, B, C = (f"running {id_} same new a,b,c" for id_ in "abc")
 WAITING = ["waiting a same new", "waiting b same new"]
 

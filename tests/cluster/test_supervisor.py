@@ -16,8 +16,8 @@ from quorum_cases import distinct_cases
 
 from aether_infra.applications.desired import Record
 from aether_infra.cluster.quorum import DOWN, UP
-from aether_infra.cluster.scripts import strip_comments, strip_python_comments
-from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, join_scripts, read_source, render_supervisor
+from aether_infra.cluster.scripts import strip_python_comments
+from aether_infra.cluster.supervisor import read_source
 
 TEXT = st.text(st.sampled_from('ab ,:{}[]"\\/\t\n&%é😀'), max_size=6)
 SCALARS = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | TEXT
@@ -58,11 +58,6 @@ def test_python_scripts_lose_their_comments_but_not_their_code():
         '"""Module."""\n\n\ndef f():\n    """Two\n    lines."""\n    # comment\n    return "#text"  # why\n'
     )
     assert strip_python_comments(source) == 'def f():\n    return "#text"\n'
-
-
-def test_editing_a_comment_restarts_no_node():
-    edited = join_scripts(FIXED_ID_SCRIPTS).replace("\n# ", "\n# Note: ").replace("\n    ", "\n\n      ")
-    assert strip_comments(edited) == render_supervisor(FIXED_ID_SCRIPTS)
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""`timeouts.sh` has every timeout, each governs the condition that it names, and the manual adds them up."""
+"""Each timeout of the supervisor has a name, governs the condition that it names, and adds up as the manual says."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.scripts import strip_comments
 from aether_infra.cluster.supervisor import list_sources, read_source
 
+TIMEOUT_SCRIPTS = ("timeouts.sh", "worker-timeouts.sh", "slot-timeouts.sh")
 ENVIRONMENT = AetherCluster(name="shop").environment("a:a:1,b:b:1,c:c:1", "c")
 CONDITIONS = {
     "DEAD_TIMEOUT": ("state=dead", "restart", 30),
@@ -40,7 +41,7 @@ def test_the_manual_has_the_sums(shell):
     rows = re.findall(r"(?m)\| `(.*)` \| (\d+) \|$", page)
     assert len(rows) == page.count("` |") > 0
     sums = [re.sub("[A-Z_]+", r"${\g<0>:?}", terms) for terms, _ in rows]
-    commands = [read_source("timeouts.sh"), *(f"echo $(({each}))" for each in sums)]  # those of every role
+    commands = [*map(read_source, TIMEOUT_SCRIPTS), *(f"echo $(({each}))" for each in sums)]
     printed = shell("\n".join(commands), "", ENVIRONMENT)
     assert [(terms, total) for (terms, _), total in zip(rows, printed.split(), strict=True)] == rows
 
@@ -56,5 +57,5 @@ def test_no_other_script_has_a_timeout():
     wait = r"\b(?:pause|sleep|supervise_for|request) "
     comparison = r'seconds\S* (?:"\S+ )?(?:-ge|-lt|>=) '
     place = f"{assignment}|{wait}|{comparison}"
-    for name in list_sources().keys() - {"timeouts.sh"}:
+    for name in list_sources().keys() - {*TIMEOUT_SCRIPTS}:
         assert not re.findall(rf"(?:{place})(?![01]\b)\d+", strip_comments(read_source(name))), name

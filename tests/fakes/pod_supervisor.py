@@ -60,6 +60,7 @@ def run_supervisor(command: str, ordinal: int, peers: tuple[str, ...], files: st
         "CORE_MAX": str(len(peers)),
         "LIVENESS_PATH": "/live",
         "NODE_ID": f"pod{ordinal}",
+        "OPTIONAL_SCRIPTS": "gate-pod.sh",
         "SLOT_REVISION": REVISION,
     }
     with TemporaryDirectory() as directory:

@@ -86,6 +86,7 @@ FIXED_ID_SCRIPTS: Final = (
 """The supervisor for releases in which a core node keeps its id. The last script is the main program."""
 SLOT_SCRIPTS: Final = (
     *SHARED_SCRIPTS,
+    "slot-timeouts.sh",
     "slot-protocol.sh",
     "observe-slot.sh",
     "decide-slot.sh",
@@ -97,6 +98,7 @@ SLOT_SCRIPTS: Final = (
 """The supervisor for releases in which every process needs a new id."""
 STANDALONE_SCRIPTS: Final = (
     *PROCESS_SCRIPTS,
+    "worker-timeouts.sh",
     "store-applications.sh",
     "blueprints.sh",
     "measure-cpu.sh",
@@ -132,16 +134,8 @@ ROLE_SCRIPTS: Final[Mapping[Role, tuple[str, ...]]] = {
     "worker": ("admit-worker.sh",),
 }
 """The scripts that only some roles get. Other scripts call their functions only after they have checked the role."""
-LINE_MARKS: Final = {
-    POD_SCRIPT: "# on Kubernetes",
-    PROXY_SCRIPT: "# with the proxy",
-    "slot-protocol.sh": "# in slots",
-    "forget-workers.sh": "# where workers report",
-    "compare-state.sh": "# where core nodes rejoin",
-    "probe-writes.sh": "# in the cluster",
-    "isolate-node.sh": "# on a standalone worker",
-}
-"""The end of each line that needs an optional script."""
+INCLUDES_COMMAND: Final = re.compile(r"\bincludes ([\w-]+\.sh)")
+"""How a script asks whether its supervisor has another one."""
 AWK_COMMAND: Final = re.compile(r"\bawk(?P<variables>(?: -v .*?)?)(?P<files>(?: -f [\w-]+\.awk)+)")
 """How a script runs awk files as one program."""
 AGENT_COMMAND: Final = re.compile(r"\bprint_agent (\w+)")
@@ -174,14 +168,13 @@ def select_role_scripts(names: tuple[str, ...], role: Role) -> tuple[str, ...]:
 
 
 def join_scripts(names: tuple[str, ...], dialect: Dialect = ALPHA) -> str:
-    """Concatenate scripts into one program, keeping the comments of the shell code."""
+    """Concatenate scripts, with their comments, and with the generated variables that their code reads."""
     source = "\n".join(read_source(name) for name in names)
-    unused = tuple(f" {mark}" for name, mark in LINE_MARKS.items() if name not in names)
-    source = "\n".join(line for line in source.split("\n") if not line.endswith(unused))
+    code = strip_comments(source)
+    optional = " ".join(sorted({*INCLUDES_COMMAND.findall(code)}.intersection(names)))
+    variables = f"OPTIONAL_SCRIPTS={shlex.quote(optional)}\n{render_shell(code, dialect)}"
     environment = read_source("environment.sh")  # before any other variable is assigned
-    program = "\n".join([JOIN_SCRIPT, environment, render_shell(source, dialect), source])
-    program = AGENT_COMMAND.sub(lambda found: print_command(build_agent(found[1])), program)
-    return AWK_COMMAND.sub(_inline_awk_files, program)
+    return "\n".join([JOIN_SCRIPT, environment, variables, source])
 
 
 def _inline_awk_files(command: re.Match[str]) -> str:
@@ -194,4 +187,6 @@ def _inline_awk_files(command: re.Match[str]) -> str:
 @cache
 def render_supervisor(names: tuple[str, ...], dialect: Dialect = ALPHA) -> str:
     """Render the supervisor as nodes run it: without comments and indentation."""
-    return strip_comments(join_scripts(names, dialect))
+    program = strip_comments(join_scripts(names, dialect))
+    program = AGENT_COMMAND.sub(lambda found: print_command(build_agent(found[1])), program)
+    return AWK_COMMAND.sub(_inline_awk_files, program)

@@ -1,8 +1,12 @@
 # The log, the clock, and the files through which the supervisor's processes communicate.
 #
-# Reads: PART_TIMEOUT line own_part quorum_size
+# Reads: OPTIONAL_SCRIPTS PART_TIMEOUT line own_part quorum_size
 # Sets: line quorum_size
 
+# A supervisor has only the scripts that its nodes need. Ask before you call a function that it may lack.
+includes() { # script
+    case " $OPTIONAL_SCRIPTS " in *" $1 "*) ;; *) return 1 ;; esac
+}
 log() {
     echo "aether-infra: $*" >&2
 }
@@ -53,8 +57,11 @@ set_flag() { # file, command that says whether it exists
     shift
     if "$@"; then true >"$flag"; elif [ -e "$flag" ]; then rm -f "$flag"; fi
 }
+has_proxy_failed() {
+    [ -e /tmp/health/proxy ]
+}
 serve_if() { # command that says whether Aether can serve
-    if has_proxy_failed; then set -- false; fi # with the proxy
+    if has_proxy_failed; then set -- false; fi
     set_flag /tmp/health/serving "$@"
 }
 leave_load_balancer() {

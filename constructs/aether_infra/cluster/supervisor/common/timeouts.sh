@@ -1,19 +1,17 @@
-# Every timeout of the supervisor that no setting controls, in seconds. `docs/reference/timeouts.md` adds them up.
+# The timeouts of the supervisor that no setting controls, in seconds. `docs/reference/timeouts.md` adds them up.
+# `worker-timeouts.sh` and `slot-timeouts.sh` have those that only one supervisor needs.
 #
-# Reads: AETHER_INFRA_DRAIN_CHECKS API_DROPS_ROUTES INTERVAL_SECONDS START_SECONDS
-# Sets: ADMIN_REQUEST_TIMEOUT APPLICATION_TIMEOUT BEHIND_TIMEOUT BUSY_TIMEOUT COPY_TIMEOUT CUT_OFF_TIMEOUT
-#   DEAD_TIMEOUT DISCONNECTED_TIMEOUT DISK_TIMEOUT DOWNLOAD_STAGGER DRAIN_CHECKS DRAIN_MARGIN EARLIER_NODES_TIMEOUT
-#   FAILED_VERSION_TIMEOUT FAILING_WRITES_TIMEOUT FAST_INTERVAL FULL_ROUND_INTERVAL ISOLATED_TIMEOUT JAR_TIMEOUT
-#   JOIN_TIMEOUT KEEP_ALIVE_MARGIN KILL_TIMEOUT LAST_REQUESTS_TIMEOUT LEADERLESS_TIMEOUT LIVE_STAGGER LOCK_TIMEOUT
-#   LONGEST_RESTART_INTERVAL LOST_QUORUM_TIMEOUT MISSING_ROUTES_TIMEOUT NOT_SERVING_TIMEOUT OVERDUE_TIMEOUT
-#   PART_CHECK_INTERVAL PART_START_TIMEOUT PART_TIMEOUT PASSING_UPDATE_TIMEOUT PEER_LIST_INTERVAL POLL_INTERVAL
-#   PREVIOUS_NODE_TIMEOUT PROBE_INTERVAL PROBLEM_INTERVAL PROBLEM_LOG_INTERVAL PUBLISH_DELAY QUIET_TIMEOUT
+# Reads: AETHER_INFRA_DRAIN_CHECKS API_DROPS_ROUTES INTERVAL_SECONDS
+# Sets: ADMIN_REQUEST_TIMEOUT APPLICATION_TIMEOUT BUSY_TIMEOUT COPY_TIMEOUT CUT_OFF_TIMEOUT DEAD_TIMEOUT
+#   DISCONNECTED_TIMEOUT DISK_TIMEOUT DRAIN_CHECKS DRAIN_MARGIN EARLIER_NODES_TIMEOUT FAILING_WRITES_TIMEOUT
+#   FAST_INTERVAL FULL_ROUND_INTERVAL ISOLATED_TIMEOUT JAR_TIMEOUT JOIN_TIMEOUT KEEP_ALIVE_MARGIN KILL_TIMEOUT
+#   LAST_REQUESTS_TIMEOUT LEADERLESS_TIMEOUT LIVE_STAGGER LOCK_TIMEOUT LOST_QUORUM_TIMEOUT MISSING_ROUTES_TIMEOUT
+#   NOT_SERVING_TIMEOUT OVERDUE_TIMEOUT PART_CHECK_INTERVAL PART_START_TIMEOUT PART_TIMEOUT PASSING_UPDATE_TIMEOUT
+#   PEER_LIST_INTERVAL PREVIOUS_NODE_TIMEOUT PROBE_INTERVAL PROBLEM_INTERVAL PROBLEM_LOG_INTERVAL QUIET_TIMEOUT
 #   REFORM_STAGGER REPEATED_WRITE_TIMEOUT REPORT_INTERVAL REQUEST_TIMEOUT RETIRE_STAGGER RETRY_INTERVAL
-#   SHORT_KILL_TIMEOUT SLOT_COPY_SECONDS SLOT_GATE_SECONDS SLOT_MIXED_SECONDS SLOT_NOTICE_SECONDS SLOT_POLL_SECONDS
-#   SLOT_ROLLOUT_SECONDS SLOT_STOP_SECONDS SLOT_UNHEALTHY_SECONDS STACK_TRACE_TIMEOUT STARTING_INSTANCE_TIMEOUT
-#   START_STAGGER STILL_FAILING_WRITES_TIMEOUT STOPPED_WORKER_TIMEOUT STUCK_TIMEOUT SYNCING_TIMEOUT TURN_STAGGER
-#   TURN_TIMEOUT UNKNOWN_API_TIMEOUT UNOBSERVED_PEERS_TIMEOUT UNUSED_JAR_TIMEOUT UPLOAD_SECONDS_PER_MIB VOTING_TIMEOUT
-#   WHOLE_DOWNLOAD_TIMEOUT WRITE_TIMEOUT
+#   SHORT_KILL_TIMEOUT STACK_TRACE_TIMEOUT STARTING_INSTANCE_TIMEOUT START_STAGGER STILL_FAILING_WRITES_TIMEOUT
+#   STOPPED_WORKER_TIMEOUT STUCK_TIMEOUT SYNCING_TIMEOUT TURN_TIMEOUT UNKNOWN_API_TIMEOUT UNOBSERVED_PEERS_TIMEOUT
+#   UNUSED_JAR_TIMEOUT UPLOAD_SECONDS_PER_MIB VOTING_TIMEOUT WHOLE_DOWNLOAD_TIMEOUT WRITE_TIMEOUT
 
 # How long a node may be in a state before it restarts. `classify-node.sh` describes the states.
 
@@ -88,7 +86,7 @@ if [ -n "$AETHER_INFRA_DRAIN_CHECKS" ]; then DRAIN_CHECKS=$AETHER_INFRA_DRAIN_CH
 # Time for a drain to reach the proxy, Java and their busy clients.
 DRAIN_MARGIN=2
 # For the requests that the proxy still has after a drain.
-LAST_REQUESTS_TIMEOUT=5 # with the proxy
+LAST_REQUESTS_TIMEOUT=5
 # Between SIGTERM and SIGKILL.
 KILL_TIMEOUT=30
 # A worker, or a node without a quorum, has nothing to finish, but its shutdown hangs while writes fail.
@@ -117,7 +115,7 @@ APPLICATION_TIMEOUT=5
 # For a small file on /data.
 DISK_TIMEOUT=10
 # A load balancer must be the one that closes an idle connection. That of Google Cloud keeps it for ten minutes.
-KEEP_ALIVE_MARGIN=600 # with the proxy
+KEEP_ALIVE_MARGIN=600
 
 # Intervals
 
@@ -138,39 +136,10 @@ PEER_LIST_INTERVAL=5
 
 # Standalone workers
 
-# A worker cannot read or run the record. It then reports a problem, and keeps serving.
-BEHIND_TIMEOUT=60 # on a standalone worker
 # A report is behind the record while nothing hinders its worker. The leader then names it.
 OVERDUE_TIMEOUT=180
-# Replaces both while workers take turns to leave the load balancer. It also ends a turn that a worker never gives back.
+# Replaces that and BEHIND_TIMEOUT while workers take turns to leave the load balancer. It also ends a turn that a worker
+# never gives back.
 TURN_TIMEOUT=$((600 + 30 * INTERVAL_SECONDS))
-# Between two workers that ask for a turn.
-TURN_STAGGER=3 # on a standalone worker
-# The workers spread the starts of their downloads over at most this time.
-DOWNLOAD_STAGGER=20 # on a standalone worker
-# A version fails only on this worker. The worker then restarts, and doubles the wait up to the longest interval.
-FAILED_VERSION_TIMEOUT=120 # on a standalone worker
-LONGEST_RESTART_INTERVAL=1920 # on a standalone worker
 # The platform may list a worker for this long after it has stopped.
 STOPPED_WORKER_TIMEOUT=600
-# Between two checks of a slice that is starting or stopping.
-POLL_INTERVAL=0.2 # on a standalone worker
-# A node lists an instance as active just before it publishes the routes.
-PUBLISH_DELAY=1 # on a standalone worker
-
-# Slots
-
-SLOT_POLL_SECONDS=3 # in slots
-# A slot that can form the cluster does so within this time.
-SLOT_GATE_SECONDS=20 # in slots
-# The slots have different settings. After this time without progress, a rollout counts as abandoned.
-SLOT_MIXED_SECONDS=600 # in slots
-# The rest of a rollout follows a formation within this time.
-SLOT_ROLLOUT_SECONDS=900 # in slots
-# A process that is not healthy for this long is replaced.
-SLOT_UNHEALTHY_SECONDS=$((START_SECONDS + 60)) # in slots
-# Aether halts itself after 30 s.
-SLOT_STOP_SECONDS=45 # in slots
-SLOT_COPY_SECONDS=30 # in slots
-# The other slots read a new state within this time.
-SLOT_NOTICE_SECONDS=25 # in slots

@@ -48,9 +48,9 @@ update_drain() {
     elif [ "$drain_state" = draining ] && [ "$(seconds_since "$draining_since")" -ge $((DRAIN_CHECKS * INTERVAL_SECONDS)) ]; then
         drain_state=drained
         set_flag /tmp/drained true
-        renew_proxy # with the proxy
+        if includes run-proxy.sh; then renew_proxy; fi
     fi
-    update_proxy_drain # with the proxy
+    if includes run-proxy.sh; then update_proxy_drain; fi
 }
 # The last step before Java gets SIGTERM in a container that stops.
 drain_node() { # seconds that load balancers need to notice
@@ -58,5 +58,5 @@ drain_node() { # seconds that load balancers need to notice
     update_drain
     pause "$1"
     if [ "$drain_state" = draining ] && [ "$(seconds_since "$draining_since")" -le "$DRAIN_MARGIN" ]; then pause "$DRAIN_MARGIN"; fi
-    stop_proxy # with the proxy
+    if includes run-proxy.sh; then stop_proxy; fi
 }

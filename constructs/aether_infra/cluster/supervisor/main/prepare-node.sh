@@ -64,7 +64,7 @@ prepare_node() { # additional tools that this supervisor needs
     leave_load_balancer
     write_key_files
     write_maven_settings
-    start_proxy # with the proxy
+    if includes run-proxy.sh; then start_proxy; fi
     start_part health-server exec_health_server
     load_notes
     announce_restart 'the container ended without notice'

@@ -6,12 +6,12 @@
 launch_node() { # the command that starts the node; default: Java
     rm -f /tmp/failure /tmp/stderr /tmp/kept /tmp/aether-*.jar /tmp/health/heap /tmp/health/management-port
     mkfifo /tmp/stderr
-    accept_requests_if false # with the proxy
+    if includes run-proxy.sh; then accept_requests_if false; fi
     report_unready 'Aether is starting'
     record_start
     {
         add_agent_option
-        isolate_node # on a standalone worker
+        if includes isolate-node.sh; then isolate_node; fi
         add_repairs_option
         exec_node "$@"
     } 2>/tmp/stderr &

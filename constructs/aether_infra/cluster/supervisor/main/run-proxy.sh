@@ -1,6 +1,6 @@
 # Run HAProxy on the application port, to limit the concurrent requests. Its configuration is in the image.
 #
-# Only a cluster that has a limit gets this file, and the lines of other files that end in `# with the proxy`.
+# Only a cluster that has a limit gets this file.
 #
 # /tmp/parts/accepting  exists while the proxy passes requests to the node
 # /tmp/health/proxy     exists while the proxy is frozen or gone. The node then fails its health check
@@ -47,9 +47,6 @@ probe_proxy() { # arguments of `query_proxy`
     fi
     activity=$(read_proxy_activity) && [ "$activity" = "$activity_before" ] && touch /tmp/health/proxy
     return 1
-}
-has_proxy_failed() {
-    [ -e /tmp/health/proxy ]
 }
 exit_without_proxy() { # cause
     rm -f /tmp/failure

@@ -8,7 +8,7 @@ terminate_node() {
     trap '' TERM
     if [ -z "$java" ]; then exit 143; fi
     stop_parts watcher keeper
-    if is_core_pod; then record_rollout; fi # on Kubernetes
+    if includes gate-pod.sh && is_core_pod; then record_rollout; fi
     leave_load_balancer
     if [ -e /tmp/joined-once ]; then record_departure; fi
     record_stop

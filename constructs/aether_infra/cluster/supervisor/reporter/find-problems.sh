@@ -34,7 +34,7 @@ is_tmp_full() { # it has no room for a JAR
 }
 # A node that the platform is stopping no longer counts as running.
 has_stopped_serving() {
-    if [ -e "$WORKER/turn" ]; then return 1; fi # on a standalone worker
+    if includes take-turns.sh && [ -e "$WORKER/turn" ]; then return 1; fi
     if [ -e /tmp/health/serving ] || [ ! -e /tmp/joined-once ] || [ ! -e /tmp/running ]; then
         unserved_since=''
         return 1
@@ -83,10 +83,10 @@ read_record_copy() { # sets `record_copy`
 
 find_problems() {
     if [ "$is_core" = yes ]; then probe_storage; fi
-    set_flag /tmp/health/dns is_dns_failing # in the cluster
+    if includes overrides.sh; then set_flag /tmp/health/dns is_dns_failing; fi
     set_flag /tmp/health/overloaded [ "$(count_runnable_threads)" -ge "$OVERLOAD_THREADS" ]
     set_flag /tmp/health/application-port is_application_port_blocked
-    observe_proxy # with the proxy
+    if includes run-proxy.sh; then observe_proxy; fi
     set_flag /tmp/health/tmp-full is_tmp_full
     set_flag /tmp/health/not-serving has_stopped_serving
     set_flag /tmp/health/metrics-agent is_agent_failing

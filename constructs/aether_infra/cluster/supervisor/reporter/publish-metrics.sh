@@ -45,8 +45,8 @@ print_metrics() {
         flag_gauge writes_failing [ -e /tmp/writes-failing ]
         echo "$application_gauges"
     fi
-    print_worker_metrics # on a standalone worker
-    print_proxy_metrics # with the proxy
+    if includes report-worker.sh; then print_worker_metrics; fi
+    if includes run-proxy.sh; then print_proxy_metrics; fi
     print_gauge last_update_timestamp_seconds "$(now)"
 }
 read_node_metrics() { # sets `node_metrics`

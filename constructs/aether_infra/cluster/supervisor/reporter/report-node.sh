@@ -44,14 +44,14 @@ report_node() {
     while :; do
         resume_main_process
         find_problems
-        compare_state # where core nodes rejoin
+        if includes compare-state.sh; then compare_state; fi
         measure_cpu
         publish_metrics
         log_problems
-        report_jvm # in the cluster
+        if includes report-jvm.sh; then report_jvm; fi
         write_reports
-        probe_writes # in the cluster
-        forget_vanished_workers # where workers report
+        if includes probe-writes.sh; then probe_writes; fi
+        if includes forget-workers.sh; then forget_vanished_workers; fi
         remove_unused_jars
         case $problems in
         '' | heap | metrics-agent | 'heap metrics-agent') pause "$REPORT_INTERVAL" ;;

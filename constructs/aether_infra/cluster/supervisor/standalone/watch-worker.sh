@@ -96,7 +96,7 @@ is_worker_serving() {
     [ -e /tmp/health/serving ]
 }
 can_worker_respond() {
-    if has_proxy_failed; then return 1; fi # with the proxy
+    if has_proxy_failed; then return 1; fi
     [ "$worker_condition" != dead ]
 }
 publish_worker_state() {
@@ -109,7 +109,7 @@ publish_worker_state() {
         ;;
     unrecognized | lacking | hung | dead) set_flag "$WORKER/failed" true ;;
     esac
-    accept_requests_if expects_requests # with the proxy
+    if includes run-proxy.sh; then accept_requests_if expects_requests; fi
     serve_if [ "$worker_condition" = running ]
     ready_if is_worker_serving can_worker_respond
     set_flag /tmp/health/standalone-agent [ "$worker_condition" = unrecognized ]

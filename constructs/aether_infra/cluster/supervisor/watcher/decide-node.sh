@@ -45,13 +45,13 @@ add_process_facts() {
     fact ready "$is_ready"                               # Aether's own opinion
     fact_if unmanaged [ -e /tmp/unmanaged ]
     fact_if overloaded [ -e /tmp/health/overloaded ]
-    fact_if overloaded [ -e /tmp/health/shedding ] # with the proxy
+    fact_if overloaded [ -e /tmp/health/shedding ]
     fact_if no-dns [ -e /tmp/health/dns ]
     fact_if serving [ -e /tmp/health/serving ]
     fact idle "$idle_seconds"                            # since it last served
     # A pod stays ready for one more check: see `ready_if`.
     drain_checks=$DRAIN_CHECKS
-    if [ -n "$KUBERNETES_SERVICE_HOST" ]; then drain_checks=$((DRAIN_CHECKS + 1)); fi # on Kubernetes
+    if includes gate-pod.sh && [ -n "$KUBERNETES_SERVICE_HOST" ]; then drain_checks=$((DRAIN_CHECKS + 1)); fi
     fact drain $((drain_checks * INTERVAL_SECONDS))      # the seconds that load balancers need to notice that
 }
 add_cluster_facts() {

@@ -1,5 +1,5 @@
 # Decide whether a core node's pod is ready. A ready pod gets traffic, and lets Kubernetes stop the next one. From 1.37,
-# it replaces every outdated pod that is not ready. Only pods get this file: see `LINE_MARKS`.
+# it replaces every outdated pod that is not ready. Only pods get this file.
 #
 # Reads: DRAIN_CHECKS HEALTH_PORT INTERVAL_SECONDS MANAGEMENT_PORT PASSING_UPDATE_TIMEOUT REQUEST_TIMEOUT
 #   SLOT_REVISION core earlier has_joined is_core is_cut_off is_draining listed next_size others own_host state

@@ -56,6 +56,6 @@ observe_resize_turn() { # field of the topology, its new value. The last node go
 }
 # Sets `next_size` if it is this node's turn to restart. As for every restart, `withdraw_vote` then protects the quorum.
 observe_resize() {
-    if has_old_peer_list; then observe_resize_turn coreCount "$listed"; return; fi # on Kubernetes
+    if includes gate-pod.sh && has_old_peer_list; then observe_resize_turn coreCount "$listed"; return; fi
     if [ "$size" != "$target_size" ]; then observe_resize_turn clusterSize "$target_size"; fi
 }
