@@ -16,13 +16,13 @@ from aether_infra.applications.lock import LockLostError
 from aether_infra.applications.responses import Route
 from aether_infra.applications.rollout import SliceRollout
 from aether_infra.applications.session import Session
-from aether_infra.applications.temporary_copy import ID_PREFIX
+from aether_infra.cluster.protocol import COPY_ID_PREFIX
 from aether_infra.errors import CommandError
 
 SLICE = f"{SHOP}-0:2.0.0"
 OLD = Version.adopt(f"{SHOP}:1.0.0", {f"{SHOP}-0:1.0.0": 3})
 NEW = Version.adopt(f"{SHOP}:2.0.0", {SLICE: 3})
-COPY = Version.adopt(f"{ID_PREFIX}bbbbbb:1.0.0", {f"copy-bbbbbb.{SLICE}": 3})
+COPY = Version.adopt(f"{COPY_ID_PREFIX}bbbbbb:1.0.0", {f"copy-bbbbbb.{SLICE}": 3})
 
 
 @pytest.fixture
@@ -128,8 +128,8 @@ def test_only_the_earlier_copies_of_the_same_application_stop(cluster, session):
     kept = {
         NEW.id: NEW.instances,
         COPY.id: COPY.instances,
-        f"{ID_PREFIX}aaaaaa:1.0.0": {f"copy-aaaaaa.{OTHER}-0:1.0.0": 3},
+        f"{COPY_ID_PREFIX}aaaaaa:1.0.0": {f"copy-aaaaaa.{OTHER}-0:1.0.0": 3},
     }
-    cluster.blueprints = kept | {f"{ID_PREFIX}cccccc:1.0.0": {f"copy-cccccc.{SLICE}": 3}}
+    cluster.blueprints = kept | {f"{COPY_ID_PREFIX}cccccc:1.0.0": {f"copy-cccccc.{SLICE}": 3}}
     stop_copies(session, OLD, keep=COPY)
     assert cluster.blueprints == kept

@@ -185,7 +185,7 @@ def test_punctual_renewals_change_the_value_and_keep_the_lock(cluster: Cluster) 
 
 @pytest.mark.parametrize(
     ("seconds", "changes"),
-    [(lock.EXPIRY_SECONDS, OTHER), (lock.DEFAULT_EXPIRY_SECONDS, {})],
+    [(lock.EXPIRY_SECONDS, OTHER), (lock.MAX_LOCK_SECONDS, {})],
     ids=["another client has a key", "an old supervisor may have taken over"],
 )
 def test_a_lost_lock_is_not_written_again(cluster: Cluster, seconds: int, changes: dict[str, str]) -> None:

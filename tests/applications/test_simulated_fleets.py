@@ -16,7 +16,7 @@ from worker_fleet import TRAFFIC, TURNS, Fleet
 from aether_infra.applications.core_reports import CoreReports
 from aether_infra.applications.jars import Blueprint
 from aether_infra.applications.workers import wait_for_workers
-from aether_infra.cluster.worker_report import KEY_PREFIX
+from aether_infra.cluster.worker_report import WORKER_KEY
 from aether_infra.operations.worker_health import warn_of_unreported_workers
 
 NEW = build(SHOP, "2.0.0", 1)
@@ -125,7 +125,7 @@ def test_no_worker_is_blamed_while_a_core_node_starts(scenario, monkeypatch, cap
 
 
 def test_the_turn_of_one_worker_hides_no_failure_of_another(simulation, capsys):
-    reports = {f"{KEY_PREFIX}a": "- switching 1;;;", f"{KEY_PREFIX}b": "- serving 1;g:shop:1;behind;"}
+    reports = {f"{WORKER_KEY}a": "- switching 1;;;", f"{WORKER_KEY}b": "- serving 1;g:shop:1;behind;"}
     simulation.cluster.config |= {"aether-infra.desired": "2", **reports}
     wait_for_workers(simulation.connect("node-1"), 5, known=["c"])
     warnings = capsys.readouterr().err
@@ -180,7 +180,7 @@ def inject_fault(fleet: Fleet, rng: random.Random) -> None:
     cluster.later(begins, lambda: vars(worker).update(fault))
     if rng.random() < 0.6:
         cluster.later(begins + rng.uniform(5, 90), lambda: repair(worker))
-    removed = KEY_PREFIX + rng.choice(fleet.workers).name
+    removed = WORKER_KEY + rng.choice(fleet.workers).name
     cluster.later(rng.uniform(0, 60), lambda: cluster.config.pop(removed, None))
     fleet.simulation.log.append(f"{cluster.now + begins:.2f} {worker.name} gets {fault}")
 

@@ -18,8 +18,8 @@ from aether_infra.applications import backup, session
 from aether_infra.applications.jars import Blueprint
 from aether_infra.applications.ledger import KEEPER_SETTING
 from aether_infra.applications.repository import checksum
-from aether_infra.applications.temporary_copy import ID_PREFIX
 from aether_infra.cli.main import run
+from aether_infra.cluster.protocol import COPY_ID_PREFIX
 
 SHOP, BLOG = "org.example:shop", "org.example:blog"
 FILE = "backup.tar.gz"
@@ -67,7 +67,7 @@ def settle(simulation: Simulation) -> set[bytes]:
     simulation.before_request = lambda *_: None
     simulation.sleep(60)
     deadline = cluster.now + COPY_SECONDS
-    while cluster.now < deadline and any(id_.startswith(ID_PREFIX) for id_ in cluster.blueprints):
+    while cluster.now < deadline and any(id_.startswith(COPY_ID_PREFIX) for id_ in cluster.blueprints):
         simulation.sleep(10)
     simulation.sleep(5)
     serving = {jar for artifact, _ in cluster.instances for jar in cluster.serving(artifact)}

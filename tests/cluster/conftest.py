@@ -14,6 +14,7 @@ import pytest
 
 from aether_infra.cluster.api_keys import JOIN_SCRIPT, KEY_VARIABLES
 from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.dialects import ALPHA, Dialect
 from aether_infra.cluster.scripts import strip_comments
 from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, add_proxy_script, render_supervisor
 
@@ -26,9 +27,9 @@ SHELLS = [
 
 
 @cache
-def render_functions(scripts: tuple[str, ...], *, has_keys: bool) -> str:
+def render_functions(scripts: tuple[str, ...], dialect: Dialect, *, has_keys: bool) -> str:
     """A supervisor without its main program. Merging the API keys would take a third of the time of a short run."""
-    functions = render_supervisor(scripts[:-1])
+    functions = render_supervisor(scripts[:-1], dialect)
     if not has_keys:
         functions = functions.removeprefix(strip_comments(JOIN_SCRIPT))
     return re.sub("/(tmp|data)/", "/SANDBOX/", functions)
@@ -45,12 +46,21 @@ def shell(request, tmp_path_factory):
         pytest.skip(f"needs {sh} and {awk}")
     parent = tmp_path_factory.mktemp("nodes")
 
-    def run(commands, stdin="", environment=(), *, scripts=FIXED_ID_SCRIPTS, with_proxy=False, **variables):
+    def run(
+        commands,
+        stdin="",
+        environment=(),
+        *,
+        scripts=FIXED_ID_SCRIPTS,
+        with_proxy=False,
+        dialect=ALPHA,
+        **variables,
+    ):
         assignments = "".join(f'{name}="$1"\nshift\n' for name in variables)
         directory = mkdtemp(dir=parent)
         if with_proxy:
             scripts = add_proxy_script(scripts)
-        functions = render_functions(scripts, has_keys=not KEY_VARIABLES.isdisjoint(environment))
+        functions = render_functions(scripts, dialect, has_keys=not KEY_VARIABLES.isdisjoint(environment))
         script = f"TMP=/SANDBOX\n{functions}{assignments}{commands}"
         script = f'awk() {{ {awk} "$@"; }}\n{script.replace("/SANDBOX", directory)}'
         program = Path(f"{directory}.sh")  # An argument can have only 128 KiB.

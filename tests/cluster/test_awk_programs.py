@@ -11,6 +11,7 @@ from attrs import field, frozen
 
 from aether_infra.cluster.scripts import strip_comments
 from aether_infra.cluster.supervisor import list_sources
+from aether_infra.cluster.supervisor.protocol_variables import CONSTANTS, render_awk
 
 PROGRAMS = {path.stem: path for path in list_sources().values() if path.suffix == ".awk"}
 
@@ -246,7 +247,8 @@ def test_example(awk: str, example: Example) -> None:
     paths = [PROGRAMS[name] for name in example.programs.split()]
     source = strip_comments("".join(path.read_text("utf-8") for path in paths))
     variables = [f"-v{name}={value}" for name, value in example.variables.items()]
-    for program in ([f"-f{path}" for path in paths], [source]):
+    constants = [f"-v{name}={value}" for name, value in CONSTANTS.items()]
+    for program in ([*constants, *(f"-f{path}" for path in paths)], [render_awk(source) + source]):
         result = subprocess.run(
             [*awk.split(), *variables, *program],
             input=example.given.replace("|", "\n"),

@@ -119,7 +119,7 @@ def test_the_leader_yields_to_a_deployment_in_the_middle_of_its_round(leader, ke
 
 def test_the_leader_takes_over_only_if_it_can_tell_the_holder_of_the_lock(leader):
     leader.see({"lock.x": "hold 5 10"}, {})
-    assert leader.run('write_override() { [ "$1" != expired ]; }; rounds 0 10') == []
+    assert leader.run('write_override() { [ "$1" != "$KEY_EXPIRED" ]; }; rounds 0 10') == []
 
 
 COPIED = "7" + APP[1:].replace("g:web:2", "g:web:1")

@@ -21,7 +21,7 @@ NODE = """
         /api/events) echo "$api_events" ;; /api/config/overrides) echo "$api_config_overrides" ;;
         esac
     }
-    write_override() { echo "$1=$2"; }
+    write_override() { echo "${1#*.}=$2"; }
     has_flag() { false; }
     read_overrides
 """

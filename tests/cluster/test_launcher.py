@@ -65,7 +65,7 @@ def test_a_role_calls_no_function_that_it_lacks(release, role) -> None:
     assert missing
     for_others = {"core": 'if [ "$is_core" = no ]', "worker": 'if [ "$is_core" = yes ]'}[role]
     for line in source.splitlines():
-        calls = missing.intersection(re.findall(r"\w+", line))
+        calls = missing.intersection(re.findall(r"\w+\b(?!\[)", line))  # not the arrays of awk
         if guard := re.search(r"\bincludes ([\w.-]+)", line):
             calls -= list_functions(read_source(guard[1]))
         assert not calls or line.startswith(for_others)

@@ -9,7 +9,7 @@ clock=1000
 create connected
 keys_own='epoch origin.1 origin.2' keys_a=$keys_own keys_c=$keys_own
 get() { look_up keys "$1" && printf '{%s"note":"aether-infra.origin.9"}' "$(printf '"aether-infra.%s":"2",' $found)"; }
-write_override() { echo "writes $1" && keys_own="$keys_own $1"; }
+write_override() { echo "writes ${1#*.}" && keys_own="$keys_own ${1#*.}"; }
 lose() { keys_own='epoch origin.2'; }
 look() {
     compare_state

@@ -190,7 +190,7 @@ def test_only_a_first_start_in_time_reads_as_normal(shell, change, is_normal):
 def test_a_node_reports_once_when_it_gets_traffic(shell):
     commands = """
         mkdir "$TMP/health"; cd "$TMP"; touch connected; INTERVAL_SECONDS=10
-        read_overrides() { :; }; write_override() { echo "$*"; }; is_any_node_starting() { false; }
+        read_overrides() { :; }; write_override() { echo "${1#*.} $2"; }; is_any_node_starting() { false; }
         write_reports; touch -d @1000 joined-once; write_reports
         echo serves; touch health/serving; write_reports; write_reports"""
     assert shell(commands).splitlines() == ["serves", "serving.a 1030"]

@@ -22,7 +22,7 @@ VARIABLE = re.compile(r"AETHER_INFRA_(?:PROXY|MAX)_\w+")
 @pytest.mark.parametrize("release", RELEASES, ids=lambda each: each.name)
 def test_only_a_cluster_with_a_limit_runs_the_proxy_and_sets_all_its_variables(release):
     plain = AetherCluster(name="shop", release=release)
-    assert "proxy" not in f"{vm_start_command(plain)} {plain.environment('')}".lower()
+    assert not re.search("haproxy|PROXY", f"{vm_start_command(plain)} {plain.environment('')}")
     limited = AetherCluster(name="shop", release=release, max_concurrent_requests=8)
     needed = VARIABLE.findall((ROOT / "tools/node-image/haproxy.cfg").read_text("utf-8"))
     exported = re.findall(r"export (\w+)=", vm_start_command(limited)[2])

@@ -235,7 +235,7 @@ TURNS = {
 def test_when_the_second_worker_leaves_the_load_balancer(worker, purpose, states, seconds, files):
     reports = {f"aether-infra.worker.worker-{n}": f"- {each} 1;;;" for n, each in enumerate(states.split())}
     commands = f"""get() {{ echo '{json.dumps(reports)}'; }}; query_next_core_node; record=2; create health/serving
-        has_core_key worker.worker-1 '- switching 1;;;' && create worker/turn
+        has_core_key $KEY_WORKER.worker-1 '- switching 1;;;' && create worker/turn
         for round_at in 0 {seconds} {seconds}; do take_turn {purpose}; done; ls "$WORKER" | grep -v :"""
     assert worker(commands) == files
 
@@ -255,7 +255,7 @@ def test_when_the_leader_acts_on_an_unchanged_report(supervisor, own, other, cha
     commands = f"""get() {{ echo '{json.dumps({f"aether-infra.{key}": each for key, each in keys.items()})}'; }}
         get_all() {{ get; }}
         has_flag() {{ [ "$2" = x.txt ] || {{ [ "$2" = w.txt ] && [ '{own}' != 'stopped 0' ]; }}; }}
-        write_override() {{ echo "$clock $*"; exit; }}
+        write_override() {{ echo "$clock ${{1#*.}} $2"; exit; }}
         delete_resource() {{ echo "$clock removed"; exit; }}
         create connected; for clock in 0 179 180 899 900; do forget_vanished_workers; done"""
     assert supervisor(commands, "a") == changes

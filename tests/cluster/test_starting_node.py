@@ -44,7 +44,7 @@ def test_a_node_asks_for_quiet_but_not_forever(shell, observed, is_quiet):
 
 
 def test_a_report_is_written_once_the_peer_has_started(shell):
-    commands = """read_overrides() { :; }; set_override() { echo "$starts $*"; }; has_flag() { $starts; }
+    commands = """read_overrides() { :; }; set_override() { echo "$starts ${1#*.} $2"; }; has_flag() { $starts; }
         touch "$TMP/connected"
         for starts in true false; do write_reports; done"""
     assert shell(commands, problems="shedding") == "false problems.a shedding\n"

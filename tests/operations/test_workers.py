@@ -12,7 +12,7 @@ from deployed_cluster import CASES, LABELS, READY, TASKS, Deployment, Servers, t
 
 from aether_infra.cli.main import run
 from aether_infra.cli.target import Target
-from aether_infra.cluster.worker_report import KEY_PREFIX, WorkerReport
+from aether_infra.cluster.worker_report import WORKER_KEY, WorkerReport
 from aether_infra.compat.older_managers import for_standalone_workers
 from aether_infra.operations import worker_health
 from aether_infra.operations.worker_health import KEEP_WORKERS
@@ -44,7 +44,7 @@ def create(cluster: Deployment, case: str, answers: dict[str, Any], **options: A
 
 
 def publish(cluster: Deployment, report: str, name: str = "worker-a") -> None:
-    cluster.servers.config[KEY_PREFIX + name] = report
+    cluster.servers.config[WORKER_KEY + name] = report
 
 
 def list_workers(output: str) -> list[str]:
@@ -181,7 +181,7 @@ def test_deploy_waits_until_a_new_vm_serves(
         (9, {}, 0),
         (11, {}, 1),
         (11, {"aether-infra.lock.a": "deploy"}, 0),
-        (11, {f"{KEY_PREFIX}worker-b": "10.0.0.8 stopped 5"}, 0),
+        (11, {f"{WORKER_KEY}worker-b": "10.0.0.8 stopped 5"}, 0),
     ],
     ids=["booting", "late", "cannot report", "scale-in"],
 )

@@ -15,8 +15,9 @@ from aether_infra.applications import lock, observed
 from aether_infra.applications.desired import SharedState
 from aether_infra.applications.jars import Blueprint, read_slice
 from aether_infra.applications.repository import checksum
-from aether_infra.applications.temporary_copy import ID_PREFIX, original_of
+from aether_infra.applications.temporary_copy import original_of
 from aether_infra.applications.transaction import Transaction, begin
+from aether_infra.cluster.protocol import COPY_ID_PREFIX
 from aether_infra.errors import AetherInfraError
 
 MAX_OUTAGE_SECONDS = 30
@@ -96,7 +97,7 @@ class Scenario:
 
     @property
     def copies(self) -> list[str]:
-        return [id_ for id_ in self.cluster.blueprints if id_.startswith(ID_PREFIX)]
+        return [id_ for id_ in self.cluster.blueprints if id_.startswith(COPY_ID_PREFIX)]
 
     @property
     def stops(self) -> dict[str, int]:

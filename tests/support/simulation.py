@@ -37,8 +37,8 @@ from aether_infra.applications import (
 )
 from aether_infra.applications.desired import Record
 from aether_infra.applications.repository import checksum
-from aether_infra.applications.temporary_copy import ID_PREFIX
 from aether_infra.cluster.dialects import ALPHA
+from aether_infra.cluster.protocol import COPY_ID_PREFIX
 from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, render_supervisor
 from aether_infra.operations import worker_health
 from aether_infra.remote import management_api
@@ -75,7 +75,7 @@ now() { echo "$NOW"; }
 pause() { call PAUSE "$1"; }
 log() { call LOG "$*"; }
 upload_jars() { call UPLOAD "$1" "$2"; }
-exchange_record() { record=$(override desired) saved='(elsewhere)'; }
+exchange_record() { record=$(override "$KEY_DESIRED") saved='(elsewhere)'; }
 get_all() { call GET "$1"; }
 keep() { keep_applications "$NODE_ID" "$(printf '%s\n' $members)"; }
 read_status() { leader=$NODE_ID; }
@@ -242,7 +242,7 @@ class Simulation:
             is_ignored = {base(each) for found in cluster.blueprints.values() for each in found} - {
                 *cluster.targets
             }
-            has_plan = self._is_changing or any(id_.startswith(ID_PREFIX) for id_ in cluster.blueprints)
+            has_plan = self._is_changing or any(id_.startswith(COPY_ID_PREFIX) for id_ in cluster.blueprints)
             is_due = has_plan and (is_ignored or cluster.now - self._seen_at >= lock.EXPIRY_SECONDS)
             if not is_locked and (is_due or seen != self._seen):
                 self._seen, self._seen_at = seen, cluster.now

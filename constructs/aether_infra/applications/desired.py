@@ -8,27 +8,7 @@ STATE is `current`, or `previous` for the version that a rollback restores. APPL
 The rows of the blueprint itself and of libraries have 0 instances. SHA1 is `-` if it is unknown. STORED is where the
 repository keeps the JAR; it differs from ARTIFACT if a newer JAR has overwritten those coordinates.
 
-The other keys below `aether-infra`:
-
-    node.ID     `GENERATION STORAGE DRAIN_SECONDS`: the generation that a core node has saved, and its disk status
-    applied     the last generation that was fully applied; `replacing ID` while an application is being replaced,
-                and `replacing -` while only its JARs are
-    epoch       the Unix time at which the nodes last started without these keys. No new generation is lower, so a
-                change outranks every disk and backup of an earlier cluster
-    origin.TIME exists for each epoch, to show which nodes lack the state: see `compare-state.sh`
-    address.ID  the IP address of a core node, which Aether's API does not report
-    inactive.ID `ARTIFACT ...` or `-`: the slices that a core node should run but does not, whatever Aether lists
-    stalled     `ID REASON;...`: why the leader cannot converge an application. The id `*` stands for all
-    probe.ID    `TIME [PERCENT]`: a core node's last test write, and how much of its CPU limit it used in a minute
-    problems.ID `WORD ...` or `-`: what is wrong with a core node. `operations/causes.py` explains the words
-    restarts.ID `NUMBER TIME REASON [OBSERVATIONS];...`: a core node's last three restarts, oldest first
-    copy.NAME   the temporary copy of an application's current version: see `temporary_copy.py`
-    serving.ID  the time by which every load balancer has noticed that a core node has joined
-    jvm.ID      whether a core node or a forwarding worker has the repairs, and its heap: see `node_jvms.py`
-    worker.ID   what a standalone worker runs: see `cluster/worker_report.py`
-    overdue     the workers that have been behind for too long: see there too
-    lock.TOKEN  see `lock.py`
-    expired     the full key of the last lock that has expired
+`cluster/protocol.py` describes the other keys.
 """
 
 from __future__ import annotations
@@ -39,11 +19,11 @@ from typing import Final, Self
 from attrs import astuple, evolve, field, frozen
 
 from aether_infra.applications.jars import base_of
+from aether_infra.cluster.protocol import KEY_PREFIX, Key
 from aether_infra.cluster.saturation import parse_utilizations
 from aether_infra.cluster.worker_report import WorkerReport, parse_stopped_workers, parse_worker_reports
 from aether_infra.remote.management_api import WRITE_SECONDS, ManagementApi
 
-PREFIX: Final = "aether-infra."
 UNKNOWN: Final = "-"
 
 
@@ -188,35 +168,38 @@ class SharedState:
         """Read the keys from a node."""
         with api.expecting("dynamic configuration"):
             found = api.fetch(api.routes.config_overrides).items()
-            values = {key.removeprefix(PREFIX): value for key, value in found if key.startswith(PREFIX)}
+            values = {
+                key.removeprefix(KEY_PREFIX): value for key, value in found if key.startswith(KEY_PREFIX)
+            }
 
-            def below(name: str) -> dict[str, str]:
+            def below(family: Key) -> dict[str, str]:
+                name = f"{family}."
                 return {key.removeprefix(name): each for key, each in values.items() if key.startswith(name)}
 
             reports = {}
-            for node, value in below("node.").items():
+            for node, value in below(Key.NODE).items():
                 generation, storage, seconds = value.split()
                 reports[node] = NodeReport(int(generation), storage, int(seconds))
-            stalled = [each.strip().partition(" ") for each in values.get("stalled", "").split(";")]
+            stalled = [each.strip().partition(" ") for each in values.get(Key.STALLED, "").split(";")]
             return cls(
-                Record.parse(values.get("desired", "")),
-                values.get("applied", ""),
+                Record.parse(values.get(Key.DESIRED, "")),
+                values.get(Key.APPLIED, ""),
                 reports,
-                locks={f"lock.{token}": value for token, value in below("lock.").items()},
-                addresses=below("address."),
+                locks={f"{Key.LOCK}.{token}": value for token, value in below(Key.LOCK).items()},
+                addresses=below(Key.ADDRESS),
                 stalled={id_: reason for id_, _, reason in stalled if reason},
-                inactive={node: parse_words(value) for node, value in below("inactive.").items()},
+                inactive={node: parse_words(value) for node, value in below(Key.INACTIVE).items()},
                 cpu=parse_utilizations(dict(found)),
-                problems={node: parse_words(value) for node, value in below("problems.").items()},
-                restarts={node: str(value) for node, value in below("restarts.").items()},
-                epoch=int(values.get("epoch", 0)),
-                expired=values.get("expired", ""),
+                problems={node: parse_words(value) for node, value in below(Key.PROBLEMS).items()},
+                restarts={node: str(value) for node, value in below(Key.RESTARTS).items()},
+                epoch=int(values.get(Key.EPOCH, 0)),
+                expired=values.get(Key.EXPIRED, ""),
                 workers=parse_worker_reports(dict(found)),
                 stopped_workers=parse_stopped_workers(dict(found)),
-                copies=tuple(below("copy.")),
-                probed_at=_parse_times(below("probe.")),
-                serving_at=_parse_times(below("serving.")),
-                jvms={node: str(value) for node, value in below("jvm.").items()},
+                copies=tuple(below(Key.COPY)),
+                probed_at=_parse_times(below(Key.PROBE)),
+                serving_at=_parse_times(below(Key.SERVING)),
+                jvms={node: str(value) for node, value in below(Key.JVM).items()},
             )
 
     @property
@@ -237,9 +220,9 @@ def parse_words(value: str) -> set[str]:
 
 def write_key(api: ManagementApi, key: str, value: object, seconds: float = WRITE_SECONDS) -> None:
     """Set one of our keys. The write is atomic."""
-    api.write("POST", api.routes.config, {"key": PREFIX + key, "value": str(value)}, seconds)
+    api.write("POST", api.routes.config, {"key": KEY_PREFIX + key, "value": str(value)}, seconds)
 
 
 def delete_key(api: ManagementApi, key: str) -> None:
     """Remove one of our keys."""
-    api.write("DELETE", f"{api.routes.config}/{PREFIX}{key}")
+    api.write("DELETE", f"{api.routes.config}/{KEY_PREFIX}{key}")

@@ -20,7 +20,8 @@ from aether_infra.applications.lock import LockLostError
 from aether_infra.applications.package import Package
 from aether_infra.applications.rollout import SliceRollout
 from aether_infra.applications.session import Patience, Session
-from aether_infra.applications.temporary_copy import ID_PREFIX, original_of
+from aether_infra.applications.temporary_copy import original_of
+from aether_infra.cluster.protocol import COPY_ID_PREFIX, PUBLISH_SECONDS
 from aether_infra.errors import AetherInfraError, CommandError
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ManagementApi
@@ -30,8 +31,6 @@ EVERYWHERE_SECONDS: Final = 40
 """How long the last node may make no progress with the copy. Aether repeats an unanswered write after 30 s."""
 RETURN_SECONDS: Final = 5
 """The same for the real version, after which the leader takes over the wait."""
-PUBLISH_SECONDS: Final = 1
-"""A node lists an instance as active just before it publishes the routes."""
 
 
 class Handover:
@@ -161,7 +160,7 @@ def stop_copies(session: Session, version: Version, *, keep: Version | None = No
     """Stop every copy that shares a slice with a version, including those that earlier commands have left."""
     names = {base_of(artifact) for artifact in version.slices}
     for id_ in responses.read_blueprint_ids(session.api):
-        if not id_.startswith(ID_PREFIX) or (keep and id_ == keep.id):
+        if not id_.startswith(COPY_ID_PREFIX) or (keep and id_ == keep.id):
             continue
         slices = responses.read_blueprint_slices(session.api, id_)
         if names.intersection(base_of(original_of(artifact)) for artifact in slices):

@@ -1,4 +1,4 @@
-"""Write the record of the desired applications and the key `applied`, which `desired.py` describes.
+"""Write the record of the desired applications and the key `applied`, which `cluster/protocol.py` describes.
 
 The keys tell the supervisors what to restore if the command dies, so each is written before the change it announces.
 """
@@ -15,6 +15,7 @@ from aether_infra.applications.desired import Record, SharedState, Version, writ
 from aether_infra.applications.lock import LockLostError
 from aether_infra.applications.session import Session
 from aether_infra.cluster.membership import Membership
+from aether_infra.cluster.protocol import REPLACING, Key
 from aether_infra.errors import CommandError
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ManagementApi
@@ -62,7 +63,7 @@ class Ledger:
     @property
     def was_interrupted(self) -> bool:
         """Whether the nodes have yet to clean up after an earlier command."""
-        return self.state.applied.startswith("replacing ")
+        return self.state.applied.startswith(f"{REPLACING} ")
 
     @property
     def is_changed(self) -> bool:
@@ -71,7 +72,7 @@ class Ledger:
 
     def was_replacing(self, version: Version) -> bool:
         """Whether an earlier command was interrupted while it started a version."""
-        return self.state.applied == f"replacing {version.id}"
+        return self.state.applied == f"{REPLACING} {version.id}"
 
     def check_writable(self) -> None:
         """Raise a CommandError unless a quorum of the core nodes can save a change."""
@@ -90,11 +91,11 @@ class Ledger:
 
     def mark_uploading(self) -> None:
         """Announce that JARs in the repository may differ from the recorded ones."""
-        self._mark("replacing -")
+        self._mark(f"{REPLACING} -")
 
     def mark_replacing(self, version: Version) -> None:
         """Announce that the instances of an application may run JARs other than the recorded ones."""
-        self._mark(f"replacing {version.id}")
+        self._mark(f"{REPLACING} {version.id}")
 
     def mark_unapplied(self) -> None:
         """Announce that instances may be missing or left over, but that none needs a restart."""
@@ -171,8 +172,8 @@ class Ledger:
             raise CommandError(f"/data is full or read-only on {', '.join(full)}")
 
     def _send(self, record: Record) -> None:
-        write_key(self._session.api, "desired", evolve(record, generation=self._generation))
+        write_key(self._session.api, Key.DESIRED, evolve(record, generation=self._generation))
 
     def _mark(self, value: object) -> None:
         self._session.lock.check()
-        write_key(self._session.api, "applied", value)
+        write_key(self._session.api, Key.APPLIED, value)

@@ -18,8 +18,9 @@ import time
 from contextlib import suppress
 from typing import Final, Self
 
-from aether_infra.applications.desired import PREFIX, SharedState, delete_key, write_key
+from aether_infra.applications.desired import SharedState, delete_key, write_key
 from aether_infra.applications.failover import RETRY_SECONDS, FailoverApi, NoCoreNodeError
+from aether_infra.cluster.protocol import DRAIN_WORKERS, KEY_PREFIX, MAX_LOCK_SECONDS, Key
 from aether_infra.errors import CommandError
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ApiError, ManagementApi
@@ -31,9 +32,6 @@ SERVING_EXPIRY_SECONDS: Final = 30
 """While the application serves, the lock of a killed command only delays the clean-up and the next command."""
 RENEWALS_PER_EXPIRY: Final = 3
 """On a slow cluster, the lock lasts for this many of its slowest renewals."""
-DEFAULT_EXPIRY_SECONDS: Final = 60
-"""For a value without SECONDS, which Aether Infra 0.6 writes. Its supervisors apply this to every lock, so none
-lasts longer."""
 RELEASE_SECONDS: Final = 5
 LAG_SECONDS: Final = 3
 """How long a client waits to see its own key. A load balancer can send the read to a node that lags."""
@@ -117,7 +115,7 @@ class ApplicationLock:
     def check(self) -> None:
         """Raise a LockLostError if a renewal was late, and somebody has noticed. Otherwise the lock is renewed."""
         if not self._is_lost and self._is_late:
-            self._is_lost = not self._revive(self._api.within(DEFAULT_EXPIRY_SECONDS))
+            self._is_lost = not self._revive(self._api.within(MAX_LOCK_SECONDS))
         if self._is_lost:
             raise LockLostError("the lock expired, because its renewals did not reach the nodes in time")
 
@@ -125,13 +123,13 @@ class ApplicationLock:
         """Like `check`, but also query a node, and return its keys. A leader that lags can miss punctual renewals."""
         self.check()
         state = SharedState.read(api)
-        if state.expired == PREFIX + self._key:
+        if state.expired == KEY_PREFIX + self._key:
             self._is_lost = True
         self.check()
         return state
 
     def _announce(self) -> None:
-        self._extend(self._api.within(DEFAULT_EXPIRY_SECONDS))
+        self._extend(self._api.within(MAX_LOCK_SECONDS))
 
     def _extend(self, api: ManagementApi) -> None:
         term = self._write(api)
@@ -140,7 +138,7 @@ class ApplicationLock:
 
     def _revive(self, api: ManagementApi) -> bool:
         is_untouched = self._is_untouched(SharedState.read(api))
-        if not is_untouched or self._age >= DEFAULT_EXPIRY_SECONDS or self._released.is_set():
+        if not is_untouched or self._age >= MAX_LOCK_SECONDS or self._released.is_set():
             return False
         term = self._write(api)
         if not self._is_untouched(self._read_back(api)):  # Another client can have taken over meanwhile.
@@ -153,11 +151,11 @@ class ApplicationLock:
 
     def _try_to_acquire(self) -> bool:
         # A node that lags could still show the key of an earlier attempt.
-        self._key = f"lock.{secrets.token_hex(6)}"
+        self._key = f"{Key.LOCK}.{secrets.token_hex(6)}"
         self._renewed_at, self._expires_at = self._write(self._api)
         state = self._read_back(self._api)
         self._expired_before = state.expired
-        if state.locks.keys() == {self._key} and state.expired != PREFIX + self._key:
+        if state.locks.keys() == {self._key} and state.expired != KEY_PREFIX + self._key:
             return True
         delete_key(self._api, self._key)
         return False
@@ -171,8 +169,8 @@ class ApplicationLock:
     def _delete_expired(self, locks: dict[str, str], first_seen: dict[tuple[str, str], float]) -> None:
         for key, value in locks.items():
             unchanged_since = first_seen.setdefault((key, value), time.monotonic())
-            if time.monotonic() - unchanged_since > _expiry_of(value):
-                write_key(self._api, "expired", PREFIX + key)
+            if time.monotonic() - unchanged_since > lifetime_of(value):
+                write_key(self._api, Key.EXPIRED, KEY_PREFIX + key)
                 delete_key(self._api, key)
 
     @property
@@ -186,7 +184,7 @@ class ApplicationLock:
     @property
     def _lifetime(self) -> int:
         needed = round(RENEWALS_PER_EXPIRY * self._longest_delay)
-        return min(max(self._min_seconds, needed), DEFAULT_EXPIRY_SECONDS)
+        return min(max(self._min_seconds, needed), MAX_LOCK_SECONDS)
 
     @property
     def _write_seconds(self) -> float:
@@ -198,7 +196,7 @@ class ApplicationLock:
         lifetime = self._lifetime
         # A shorter lifetime can take effect although the write gets no response.
         self._expires_at = min(self._expires_at, sent_at + lifetime)
-        purpose = "drain" if self.is_draining else "hold"
+        purpose = DRAIN_WORKERS if self.is_draining else "hold"
         value = f"{purpose} {time.time():.1f} {lifetime} {self._copy}"
         write_key(api, self._key, value.rstrip(), self._write_seconds)
         return sent_at, sent_at + lifetime
@@ -208,8 +206,9 @@ class ApplicationLock:
             self.renew()
 
 
-def _expiry_of(value: str) -> int:
+def lifetime_of(value: str) -> int:
+    """The seconds after which a lock expires, unless its value changes."""
     match value.split():
         case [_, _, seconds, *_] if seconds.isdecimal():
             return int(seconds)
-    return DEFAULT_EXPIRY_SECONDS
+    return MAX_LOCK_SECONDS

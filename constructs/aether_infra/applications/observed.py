@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Final
 
 from attrs import frozen
 
@@ -13,10 +12,8 @@ from aether_infra.applications.jars import base_of
 from aether_infra.applications.responses import read_blueprint_ids, read_blueprint_slices, read_targets
 from aether_infra.applications.temporary_copy import original_of
 from aether_infra.cluster.dialects import Bug
+from aether_infra.cluster.protocol import OWN_GROUP
 from aether_infra.remote.management_api import ManagementApi
-
-OWN_GROUP: Final = "infra.aether:"
-"""Blueprints in this group are tools of the supervisors, not applications."""
 
 
 @frozen

@@ -7,6 +7,7 @@ from contextlib import suppress
 from http import HTTPStatus
 
 from aether_infra.applications.jars import repository_path
+from aether_infra.cluster.protocol import OWN_GROUP
 from aether_infra.errors import CommandError
 from aether_infra.remote.management_api import ApiError, ManagementApi
 
@@ -39,7 +40,7 @@ def read_size(api: ManagementApi, coordinates: str) -> int:
 
 def upload(api: ManagementApi, content: bytes, coordinates: str = "") -> str:
     """Store a JAR, by default under coordinates made from its content, and return them."""
-    coordinates = coordinates or f"infra.aether:jar-{checksum(content)}:1.0.0"
+    coordinates = coordinates or f"{OWN_GROUP}jar-{checksum(content)}:1.0.0"
     try:
         api.send("PUT", f"/repository/{repository_path(coordinates)}", content, "application/java-archive")
     except ApiError as error:

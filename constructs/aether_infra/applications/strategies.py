@@ -20,7 +20,7 @@ from aether_infra.applications.package import Package
 from aether_infra.applications.rollout import SliceRollout
 from aether_infra.applications.session import Session
 from aether_infra.applications.temporary_copy import UnsafeCopyError, build_copy, check_heaps, describe_copy
-from aether_infra.cluster.dialects import Bug
+from aether_infra.cluster.protocol import Key, updates_in_place
 from aether_infra.errors import AetherInfraError, CommandError
 from aether_infra.progress import report
 from aether_infra.remote.membership import read_membership
@@ -74,7 +74,7 @@ def choose_strategy(
 ) -> UpdateStrategy:
     """The strategy for the cluster's release. `start_seconds` limits the start of a version that replaces another."""
     dialect = session.api.dialect
-    if dialect.has(Bug.RESTORES_REPLACED_VERSIONS):
+    if not updates_in_place(dialect):
         return StopThenStart(session, ledger, SliceRollout(session), start_seconds, wants_copy=not stop_first)
     if stop_first:
         report(
@@ -242,9 +242,9 @@ class StopThenStart:
         """Tell the standalone workers whether to use a copy when they switch to a version."""
         name = base_of(version.id)
         if copy:
-            write_key(self._session.api, f"copy.{name}", describe_copy(version, copy.version))
+            write_key(self._session.api, f"{Key.COPY}.{name}", describe_copy(version, copy.version))
         elif name in self._ledger.state.copies:
-            delete_key(self._session.api, f"copy.{name}")
+            delete_key(self._session.api, f"{Key.COPY}.{name}")
 
     @property
     def _drain_seconds(self) -> int:

@@ -1,7 +1,7 @@
 """A renamed copy of the new version, which serves between the stop of the old version and the start of the new one.
 
 A node responds from any of its own instances that has the route. To Aether, the copy is another application, so no
-version is replaced in place. The supervisors know a copy by its name: see `artifacts.awk`.
+version is replaced in place. The supervisors know a copy by its name: see `cluster/protocol.py`.
 
 Standalone workers switch later, with the same copy. They find it in the key `copy.GROUP:NAME`, whose first field lists
 the slices from which it was made:
@@ -23,10 +23,10 @@ from aether_infra.applications.package import Package
 from aether_infra.applications.renaming import rename_slice
 from aether_infra.applications.repository import checksum, download
 from aether_infra.cluster.membership import Membership
+from aether_infra.cluster.protocol import COPY_DIGITS, COPY_PATTERN, COPY_PREFIX, OWN_GROUP
 from aether_infra.remote.management_api import ManagementApi
 
-ID_PREFIX: Final = "infra.aether:copy-"
-SLICE_PREFIX: Final = re.compile(r"^copy-[0-9a-f]{6}\.")
+SLICE_PREFIX: Final = re.compile(rf"^{COPY_PATTERN}\.")
 
 
 class UnsafeCopyError(Exception):
@@ -47,8 +47,7 @@ def check_heaps(state: SharedState, nodes: Membership) -> None:
 def build_copy(api: ManagementApi, new: Package) -> Package:
     """Package a copy of a version, or raise an UnsafeCopyError."""
     # Aether can unload an instance that starts within a minute of its predecessor's stop, so no name is used twice.
-    token = secrets.token_hex(3)
-    name = f"copy-{token}"
+    name = COPY_PREFIX + secrets.token_hex(COPY_DIGITS // 2)
     originals = [_read_original(api, new, artifact) for artifact in new.version.slices]
     jars = {}
     entries = []
@@ -60,7 +59,7 @@ def build_copy(api: ManagementApi, new: Package) -> Package:
             raise UnsafeCopyError(f"the JAR of {original.artifact} cannot be read: {error}") from None
         entry = new.version.slices[original.artifact]
         entries.append(evolve(entry, artifact=artifact, sha1=checksum(jars[artifact]), stored=artifact))
-    version = Version(f"{ID_PREFIX}{token}:1.0.0", tuple(entries))
+    version = Version(f"{OWN_GROUP}{name}:1.0.0", tuple(entries))
     routes = [route for original in originals for route in original.routes]
     return Package(version, new.blueprint.with_id(version.id), jars, routes, new.size)
 

@@ -24,7 +24,8 @@ from aether_infra.applications.responses import Route
 from aether_infra.applications.rollout import SliceRollout
 from aether_infra.applications.session import POLL_SECONDS, Session
 from aether_infra.applications.strategies import Replacement, Switch, UndoStack, choose_strategy
-from aether_infra.applications.workers import FOLLOW_SECONDS, wait_for_workers
+from aether_infra.applications.workers import wait_for_workers
+from aether_infra.cluster.protocol import FOLLOW_SECONDS
 from aether_infra.errors import AetherInfraError, CommandError
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ApiError, ManagementApi

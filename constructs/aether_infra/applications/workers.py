@@ -8,13 +8,13 @@ from typing import Final
 
 from aether_infra.applications.core_reports import CoreReports
 from aether_infra.applications.desired import SharedState
+from aether_infra.cluster.protocol import FOLLOW_SECONDS
 from aether_infra.errors import AetherInfraError
 from aether_infra.plural import count
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.membership import read_membership
 
-FOLLOW_SECONDS: Final = 60
 POLL_SECONDS: Final = 0.5
 READ_SECONDS: Final = 10
 

@@ -9,6 +9,7 @@ from typing import Final
 
 from aether_infra.cluster.cluster import CORE_NODES
 from aether_infra.cluster.dialects import ALPHA, Dialect
+from aether_infra.cluster.protocol import Key
 from aether_infra.wording import Phrase, Text
 
 SATURATED_PERCENT: Final = 80
@@ -16,8 +17,8 @@ SATURATED_PERCENT: Final = 80
 SATURATED_MINUTES: Final = 10
 """How long an alarm waits, so that it ignores a burst or a starting JVM."""
 LARGER_NODES: Final = "give each node more vCPUs: see `aether-infra docs scale`"
-PROBE_KEY: Final = "aether-infra.probe."
-"""Precedes a core node's id in the cluster's dynamic configuration. Its supervisor writes `TIME [PERCENT]` there."""
+PROBE_KEY: Final = f"{Key.PROBE.full_name}."
+"""Precedes a core node's id in the cluster's dynamic configuration."""
 
 
 def parse_utilizations(overrides: Mapping[str, object]) -> dict[str, float]:

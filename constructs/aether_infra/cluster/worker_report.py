@@ -18,9 +18,9 @@ from typing import Final, Self
 from attrs import evolve, field, frozen
 
 from aether_infra.cluster.jvm_report import JvmReport
+from aether_infra.cluster.protocol import Key
 
-KEY_PREFIX: Final = "aether-infra.worker."
-OVERDUE_KEY: Final = "aether-infra.overdue"
+WORKER_KEY: Final = f"{Key.WORKER.full_name}."
 HEALTH_PATH: Final = "/{}.txt"
 """The path on the health port, with the worker's node id."""
 
@@ -70,11 +70,11 @@ class WorkerReport:
 def parse_worker_reports(overrides: Mapping[str, object]) -> dict[str, WorkerReport]:
     """The reports in a core node's dynamic configuration, by node id. A malformed one blocks no command."""
     reports = {}
-    overdue = str(overrides.get(OVERDUE_KEY, "")).split()
+    overdue = str(overrides.get(Key.OVERDUE.full_name, "")).split()
     for key, value in overrides.items():
-        if key.startswith(KEY_PREFIX):
+        if key.startswith(WORKER_KEY):
             with suppress(ValueError):
-                id_ = key.removeprefix(KEY_PREFIX)
+                id_ = key.removeprefix(WORKER_KEY)
                 report = WorkerReport.parse(str(value))
                 reports[id_] = evolve(report, is_overdue=f"{id_}:{report.generation}" in overdue)
     return reports
@@ -85,6 +85,6 @@ def parse_stopped_workers(overrides: Mapping[str, object]) -> dict[str, str]:
     stopped = {}
     for key, value in overrides.items():
         match str(value).split():
-            case [address, "stopped", _] if key.startswith(KEY_PREFIX):
-                stopped[key.removeprefix(KEY_PREFIX)] = address
+            case [address, "stopped", _] if key.startswith(WORKER_KEY):
+                stopped[key.removeprefix(WORKER_KEY)] = address
     return stopped

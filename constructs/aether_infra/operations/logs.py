@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from attrs import define, field, frozen
 
-from aether_infra.applications.desired import PREFIX
+from aether_infra.cluster.protocol import KEY_PREFIX
 from aether_infra.errors import AetherInfraError
 from aether_infra.operations.connection import READ_ROLES, find_key, open_api
 from aether_infra.progress import report
@@ -72,7 +72,7 @@ STARTING: Final = tuple(
 """The steps of a normal start."""
 PROBLEMS: Final = f"{SUPERVISOR}problems: "
 RESTARTING: Final = f"{SUPERVISOR}restarting the node: "
-BOOKKEEPING: Final = re.compile(rf"\bConfig [a-z ]+: {re.escape(PREFIX)}")
+BOOKKEEPING: Final = re.compile(rf"\bConfig [a-z ]+: {re.escape(KEY_PREFIX)}")
 """Aether logs each write of our lock and our records, and reports it as an event (`DynamicConfigManager.java` and
 `ClusterEventAggregator.java`, 1.0.0-alpha)."""
 

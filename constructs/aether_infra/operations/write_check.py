@@ -11,6 +11,7 @@ from typing import Final
 from aether_infra.applications.desired import write_key
 from aether_infra.cluster.dialects import Bug
 from aether_infra.cluster.membership import Membership
+from aether_infra.cluster.protocol import Key
 from aether_infra.progress import report
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.management_api import ApiError, ManagementApi
@@ -32,7 +33,7 @@ def find_write_problems(api: ManagementApi, nodes: Membership) -> Iterator[str]:
         with suppress(AccessError, ApiError):
             wait_until(lambda: _describe_syncing(api, nodes), SYNC_SECONDS)
     try:
-        write_key(api.within(WRITE_SECONDS), "checked", f"{time.time():.0f}")
+        write_key(api.within(WRITE_SECONDS), Key.CHECKED, f"{time.time():.0f}")
     except ApiError as error:
         if error.status == HTTPStatus.FORBIDDEN:
             report("note: writes were not checked, because the API key is read-only")

@@ -22,7 +22,7 @@ from aether_infra.cluster.api_keys import JOIN_SCRIPT
 from aether_infra.cluster.dialects import ALPHA, Dialect
 from aether_infra.cluster.java import build_agent, print_command
 from aether_infra.cluster.scripts import strip_comments
-from aether_infra.cluster.supervisor.api_variables import render_shell
+from aether_infra.cluster.supervisor import api_variables, protocol_variables
 from aether_infra.cluster.tags import Role
 
 PROCESS_SCRIPTS: Final = (
@@ -172,15 +172,20 @@ def join_scripts(names: tuple[str, ...], dialect: Dialect = ALPHA) -> str:
     source = "\n".join(read_source(name) for name in names)
     code = strip_comments(source)
     optional = " ".join(sorted({*INCLUDES_COMMAND.findall(code)}.intersection(names)))
-    variables = f"OPTIONAL_SCRIPTS={shlex.quote(optional)}\n{render_shell(code, dialect)}"
+    variables = [
+        f"OPTIONAL_SCRIPTS={shlex.quote(optional)}",
+        api_variables.render_shell(code, dialect),
+        protocol_variables.render_shell(code, dialect),
+    ]
     environment = read_source("environment.sh")  # before any other variable is assigned
-    return "\n".join([JOIN_SCRIPT, environment, variables, source])
+    return "\n".join([JOIN_SCRIPT, environment, *variables, source])
 
 
 def _inline_awk_files(command: re.Match[str]) -> str:
     """A node has no files of the supervisor, so awk gets its program as an argument."""
     source = "".join(read_source(name) for name in command["files"].split()[1::2])
-    program = strip_comments(source).strip()
+    code = strip_comments(source).strip()
+    program = protocol_variables.render_awk(code) + code
     return f"awk{command['variables']} {shlex.quote(program)}"
 
 

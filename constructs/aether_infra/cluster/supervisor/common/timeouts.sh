@@ -1,11 +1,12 @@
 # The timeouts of the supervisor that no setting controls, in seconds. `docs/reference/timeouts.md` adds them up.
-# `worker-timeouts.sh` and `slot-timeouts.sh` have those that only one supervisor needs.
+# `worker-timeouts.sh` and `slot-timeouts.sh` have those that only one supervisor needs, and `cluster/protocol.py` those
+# that the CLI shares.
 #
 # Reads: AETHER_INFRA_DRAIN_CHECKS API_DROPS_ROUTES INTERVAL_SECONDS
 # Sets: ADMIN_REQUEST_TIMEOUT APPLICATION_TIMEOUT BUSY_TIMEOUT COPY_TIMEOUT CUT_OFF_TIMEOUT DEAD_TIMEOUT
 #   DISCONNECTED_TIMEOUT DISK_TIMEOUT DRAIN_CHECKS DRAIN_MARGIN EARLIER_NODES_TIMEOUT FAILING_WRITES_TIMEOUT
 #   FAST_INTERVAL FULL_ROUND_INTERVAL ISOLATED_TIMEOUT JAR_TIMEOUT JOIN_TIMEOUT KEEP_ALIVE_MARGIN KILL_TIMEOUT
-#   LAST_REQUESTS_TIMEOUT LEADERLESS_TIMEOUT LIVE_STAGGER LOCK_TIMEOUT LOST_QUORUM_TIMEOUT MISSING_ROUTES_TIMEOUT
+#   LAST_REQUESTS_TIMEOUT LEADERLESS_TIMEOUT LIVE_STAGGER LOST_QUORUM_TIMEOUT MISSING_ROUTES_TIMEOUT
 #   NOT_SERVING_TIMEOUT OVERDUE_TIMEOUT PART_CHECK_INTERVAL PART_START_TIMEOUT PART_TIMEOUT PASSING_UPDATE_TIMEOUT
 #   PEER_LIST_INTERVAL PREVIOUS_NODE_TIMEOUT PROBE_INTERVAL PROBLEM_INTERVAL PROBLEM_LOG_INTERVAL QUIET_TIMEOUT
 #   REFORM_STAGGER REPEATED_WRITE_TIMEOUT REPORT_INTERVAL REQUEST_TIMEOUT RETIRE_STAGGER RETRY_INTERVAL
@@ -49,8 +50,6 @@ UNKNOWN_API_TIMEOUT=60
 CUT_OFF_TIMEOUT=3600
 # A node has joined, but is out of the load balancer. It then reports a problem.
 NOT_SERVING_TIMEOUT=15
-# A lock does not state its own lifetime, as those of Aether Infra 0.6.0: see `applications/lock.py`.
-LOCK_TIMEOUT=60
 # A temporary copy serves beside the recorded version. Aether resets a misreported instance within seven minutes.
 COPY_TIMEOUT=600
 # Aether repeats an unanswered write after 30 and 60 s, and that can cause further ones.
@@ -138,7 +137,7 @@ PEER_LIST_INTERVAL=5
 
 # A report is behind the record while nothing hinders its worker. The leader then names it.
 OVERDUE_TIMEOUT=180
-# Replaces that and BEHIND_TIMEOUT while workers take turns to leave the load balancer. It also ends a turn that a worker
+# Replaces that and FOLLOW_SECONDS while workers take turns to leave the load balancer. It also ends a turn that a worker
 # never gives back.
 TURN_TIMEOUT=$((600 + 30 * INTERVAL_SECONDS))
 # The platform may list a worker for this long after it has stopped.

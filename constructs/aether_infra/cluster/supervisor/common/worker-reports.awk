@@ -12,4 +12,4 @@ function has_word(words, word) {
 }
 
 BEGIN { FS = "\t" }
-sub(/^aether-infra\.worker\./, "") { add_report($1, $2) }
+sub("^" KEY_WORKER "[.]", "") { add_report($1, $2) }

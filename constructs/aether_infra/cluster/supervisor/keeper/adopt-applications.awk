@@ -14,7 +14,7 @@ function adopt_slice(application, slice, instances,    name) {
 }
 
 { application = $2 }
-application ~ /^infra\.aether:/ { next }
+index(application, OWN_GROUP) == 1 { next }
 $1 == "current" || $1 == "previous" {
     rows[++count] = $0
     names[count] = without_version(application)

@@ -4,10 +4,10 @@ function without_version(artifact) {
     sub(/:[^:]*$/, "", artifact)
     return artifact
 }
-# The slices of a temporary copy have a prefix: see `applications/temporary_copy.py`.
+# The slices of a temporary copy have a prefix: see `cluster/protocol.py`.
 function is_copy(slice) {
-    return slice ~ /^copy-[0-9a-f]+\./ && index(slice, ".") == 12
+    return slice ~ ("^" COPY_PATTERN "[.]")
 }
 function original_name(slice) {
-    return without_version(is_copy(slice) ? substr(slice, 13) : slice)
+    return without_version(is_copy(slice) ? substr(slice, index(slice, ".") + 1) : slice)
 }

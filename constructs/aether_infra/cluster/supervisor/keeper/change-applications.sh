@@ -1,18 +1,19 @@
 # Carry out the actions that `plan-applications.awk` plans.
 #
-# Reads: API_DEPLOY_BLUEPRINT API_DROPS_ROUTES API_SCALE APPLICATIONS FAST_INTERVAL core record
+# Reads: API_DEPLOY_BLUEPRINT API_SCALE APPLICATIONS FAST_INTERVAL KEY_APPLIED KEY_DESIRED KEY_EPOCH OWN_GROUP
+#   UPDATES_IN_PLACE core record
 # Sets: record
 
 # Writes the next generation of `record`, with the running versions of some applications.
 adopt_applications() { # `have` facts, ids of the applications
     next_generation=$(($(generation_of "$record") + 1))
-    if is_newer "$(override epoch)" "$next_generation"; then next_generation=$(override epoch); fi
+    if is_newer "$(override "$KEY_EPOCH")" "$next_generation"; then next_generation=$(override "$KEY_EPOCH"); fi
     record=$(printf '%s\n' "$(record_rows "$record")" "$1" |
         awk -v generation="$next_generation" -v adopted="$2" -f artifacts.awk -f adopt-applications.awk)
-    set_override desired "$record"
+    set_override "$KEY_DESIRED" "$record"
 }
 mark_applied() { # record
-    set_override applied "$(generation_of "$1")"
+    set_override "$KEY_APPLIED" "$(generation_of "$1")"
 }
 
 has_blueprint() { # `have` facts, id
@@ -50,7 +51,7 @@ act_on_application() { # action, application or slice, detail, `have` facts
     adopt) adopt_applications "$4" "$2" && mark_applied "$record" && { [ -z "$3" ] || delete_blueprint "$3"; } ;;
     delete)
         # Where an update happens in place, the recorded version first takes its slices back, so that they keep serving.
-        if [ -n "$3" ] && [ -z "$API_DROPS_ROUTES" ]; then start_application "$record" "$3" all "$4"; fi
+        if [ -n "$3" ] && [ -n "$UPDATES_IN_PLACE" ]; then start_application "$record" "$3" all "$4"; fi
         delete_blueprint "$2"
         ;;
     evict) evict_slice "$2" ;;
@@ -59,4 +60,4 @@ act_on_application() { # action, application or slice, detail, `have` facts
     start) start_application "$record" "$2" "$3" "$4" ;;
     esac
 }
-EVICTION=infra.aether:evict:1.0.0
+EVICTION=${OWN_GROUP}evict:1.0.0

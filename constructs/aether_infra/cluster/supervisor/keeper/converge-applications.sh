@@ -1,6 +1,7 @@
 # The leader's work: make the cluster's applications match the record.
 #
-# Reads: API_WRITE_ONCE COPY_TIMEOUT REPEATED_WRITE_TIMEOUT have locks overrides planned_since record
+# Reads: API_WRITE_ONCE COPY_ID_PREFIX COPY_TIMEOUT KEY_APPLIED KEY_DESIRED OWN_GROUP REPEATED_WRITE_TIMEOUT REPLACING
+#   have locks overrides planned_since record
 # Sets: have is_changing
 
 # Reads facts, and prints actions.
@@ -9,18 +10,18 @@ plan_applications() { # `yes` if the record has been applied
         sed 's/ $//' | sort
 }
 observe_copies() {
-    case $have in *infra.aether:copy-*) ;; *) return ;; esac
+    case $have in *"$COPY_ID_PREFIX"*) ;; *) return ;; esac
     printf '%s\n' "$(record_rows "$record")" "$overrides" "$planned_since" | awk -v time="$(now)" -f copy-facts.awk
 }
 check_applied() { # record; prints yes or no
-    set -- "$1" "$(override applied)"
+    set -- "$1" "$(override "$KEY_APPLIED")"
     if [ "$2" = "$(generation_of "$1")" ] || { [ -z "$1" ] && [ -z "$2" ]; }; then echo yes; else echo no; fi
 }
 # The CLI was interrupted, and may have started a different JAR under the recorded coordinates.
 undo_replacement() { # record, application, `have` facts
     if [ -z "$API_WRITE_ONCE" ] && has_blueprint "$3" "$2"; then delete_blueprint "$2"; fi
     upload_jars "$1"
-    set_override applied 0
+    set_override "$KEY_APPLIED" 0
 }
 execute_plan() { # plan, `have` facts
     expire_actions
@@ -38,15 +39,15 @@ END
 converge_applications() { # the ids of the connected nodes
     # A deployment that starts meanwhile shows in the locks, so they are read last.
     have=$(observe_blueprints) && slice_facts=$(observe_slices) && read_overrides || return
-    [ -z "$locks" ] && [ "$(override desired)" = "$record" ] || return
+    [ -z "$locks" ] && [ "$(override "$KEY_DESIRED")" = "$record" ] || return
     is_changing=yes
-    case $record in *';current infra.aether:'*)
+    case $record in *";current $OWN_GROUP"*)
         adopt_applications "$have" ''
         return
         ;;
     esac
-    case $(override applied) in replacing\ *)
-        undo_replacement "$record" "$(override applied | cut -d ' ' -f 2)" "$have"
+    case $(override "$KEY_APPLIED") in "$REPLACING "*)
+        undo_replacement "$record" "$(override "$KEY_APPLIED" | cut -d ' ' -f 2)" "$have"
         return
         ;;
     esac

@@ -3,8 +3,8 @@
 # /tmp/kept  exists after the first round for a process
 #
 # Reads: API_BLUEPRINTS API_CONFIG API_CONFIG_OVERRIDES API_SLICES FAST_INTERVAL FULL_ROUND_INTERVAL INTERVAL_SECONDS
-#   NODE_ID expired_locks is_changing java lagging_since leader locks members own_address planned_since record
-#   record_copy saved storage uploaded_by
+#   KEY_CHECKED KEY_EXPIRED KEY_LOCK KEY_NODE KEY_PROBE NODE_ID expired_locks is_changing java lagging_since leader
+#   locks members own_address planned_since record record_copy saved storage uploaded_by
 # Sets: is_changing last_locks
 
 last_leader='' is_changing=no
@@ -15,7 +15,7 @@ export AETHER_INFRA_KEEPER=true
 remove_expired_locks() {
     for lock_key in $expired_locks; do
         log "removing the expired lock of an interrupted deployment"
-        set_override expired "$lock_key" || return
+        set_override "$KEY_EXPIRED" "$lock_key" || return
         delete_resource "$API_CONFIG/$lock_key" || true
     done
 }
@@ -45,7 +45,7 @@ keep_applications() { # the leader's id, the ids of the connected nodes
         forget_actions
         return
     fi
-    reports=$(for id in $2; do override "node.$id"; done)
+    reports=$(for id in $2; do override "$KEY_NODE.$id"; done)
     if [ "$saved" = "$record" ] && is_settled "$record" "$reports"; then maintain_jars "$record"; fi
     repeat_record "$record" "$reports"
     if [ "$1" = "$NODE_ID" ]; then lead_applications "$2" "$reports"; fi
@@ -55,7 +55,7 @@ keep_applications() { # the leader's id, the ids of the connected nodes
 read_keeper_inputs() {
     response=$(get_all "$API_CONFIG_OVERRIDES" "$API_BLUEPRINTS" "$API_SLICES") || return
     read_record_copy
-    printf %s "$record_copy" "$response" | sed -E 's/"aether-infra.(probe|checked)[^,]*//g'
+    printf %s "$record_copy" "$response" | sed -E "s/\"($KEY_PROBE|$KEY_CHECKED)[^,]*//g"
 }
 has_nothing_to_do() {
     [ "$is_changing" = no ] && [ "$storage" = ok ] && can_save && [ "$uploaded_by" = "$java" ] && [ -n "$own_address" ] &&
@@ -85,7 +85,7 @@ pause_until_locked() {
     paused_seconds=$FAST_INTERVAL
     while pause "$FAST_INTERVAL" && [ "$paused_seconds" -lt "$INTERVAL_SECONDS" ]; do
         response=$(get 127.0.0.1 "$API_CONFIG_OVERRIDES") || return
-        if has_json_key "$response" aether-infra.lock.; then return; fi
+        if has_json_key "$response" "$KEY_LOCK."; then return; fi
         paused_seconds=$((paused_seconds + FAST_INTERVAL))
     done
 }

@@ -1,7 +1,7 @@
 # Print facts about the cluster's applications, and about those of a record. `read-facts.awk` lists them.
 #
-# Reads: API_BLUEPRINT API_BLUEPRINTS API_DROPS_ROUTES API_EVENTS API_LOADED_SLICES API_SLICES CORE_MAX NODE_ID core
-#   line overrides
+# Reads: API_BLUEPRINT API_BLUEPRINTS API_DROPS_ROUTES API_EVENTS API_LOADED_SLICES API_SLICES CORE_MAX KEY_DESIRED
+#   NODE_ID core line overrides
 # Sets: line
 
 # Searching the text first only saves processes.
@@ -40,6 +40,6 @@ assess_applications() {
 }
 # The cluster's record, or the saved one if that is newer or `overrides` is empty.
 newest_record() { # the saved record
-    set -- "$(override desired)" "$1"
+    set -- "$(override "$KEY_DESIRED")" "$1"
     if is_newer "$2" "$1"; then echo "$2"; else echo "$1"; fi
 }

@@ -48,7 +48,7 @@ function keeps_copy(copy, application) {
 function foreign_action(application, other,    is_leftover) {
     # From 1.0-rc4 on, an update keeps the old blueprint, and the slices that only it has.
     is_leftover = is_previous[application] && other != "" && !is_down[other]
-    if (is_applied != "yes" || application ~ /^infra\.aether:/) return "delete " application " " other
+    if (is_applied != "yes" || index(application, OWN_GROUP) == 1) return "delete " application " " other
     if (!is_live[application] && is_overdue[application]) return "ignore " application
     if (is_leftover && is_overdue[application]) return "delete " application " " other
     if (application in pending) return "wait " application " for " pending[application] " to start"

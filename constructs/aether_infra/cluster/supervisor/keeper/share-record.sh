@@ -3,9 +3,9 @@
 # Each node reports `GENERATION STORAGE SECONDS` in the key `node.ID`: what it has saved, whether it can save, and how long
 # the CLI should wait for it.
 #
-# Reads: API_CONFIG_OVERRIDES APPLICATIONS CORE_MAX DRAIN_CHECKS INTERVAL_SECONDS NODE_ID RECORD
-#   RETRY_INTERVAL have jar java lagging_since locks others own_address own_host record saved sha1 storage stored
-#   uploaded_by
+# Reads: API_CONFIG_OVERRIDES APPLICATIONS CORE_MAX DRAIN_CHECKS INTERVAL_SECONDS KEY_ADDRESS KEY_APPLICATIONS
+#   KEY_DESIRED KEY_EPOCH KEY_NODE NODE_ID RECORD RETRY_INTERVAL have jar java lagging_since locks others own_address
+#   own_host record saved sha1 storage stored uploaded_by
 # Sets: have jar lagging_since own_address record saved sha1 storage stored uploaded_by
 
 REJECTED=/data/rejected-applications
@@ -18,7 +18,7 @@ find_newest_record() { # record
     newest=$1 counted_nodes=1
     for host in $others; do
         response=$(get "$host" "$API_CONFIG_OVERRIDES") || continue
-        counted_nodes=$((counted_nodes + 1)) response=$(printf %s "$response" | json_get aether-infra.desired)
+        counted_nodes=$((counted_nodes + 1)) response=$(printf %s "$response" | json_get "$KEY_DESIRED")
         if ! is_newer "$newest" "$response"; then newest=$response; fi
     done
     is_quorum "$counted_nodes" "$CORE_MAX"
@@ -27,19 +27,19 @@ is_newest() { # record
     find_newest_record "$1" && ! is_newer "$newest" "$1"
 }
 is_unchanged() { # record; whether no deployment has started since it was read
-    read_overrides && [ -z "$locks" ] && ! is_newer "$(override desired)" "$1"
+    read_overrides && [ -z "$locks" ] && ! is_newer "$(override "$KEY_DESIRED")" "$1"
 }
 # Sets `record` to the cluster's record, after restoring it if this node has a newer one.
 restore_record() { # the saved record
-    record=$(override desired)
-    if [ -z "$record" ] && [ -n "$(override applications)" ]; then
+    record=$(override "$KEY_DESIRED")
+    if [ -z "$record" ] && [ -n "$(override "$KEY_APPLICATIONS")" ]; then
         # Only nodes that write format 1 set that key. Their running blueprints are newer than any saved list.
         have=$(observe_blueprints) || return
         adopt_applications "$have" "$(echo "$have" | cut -d ' ' -f 2 | tr '\n' ' ')" && mark_applied "$record"
     elif is_newer "$1" "$record"; then
         find_newest_record "$1" || return
         log "restoring generation $(generation_of "$newest") of the applications"
-        set_override desired "$newest" && record=$newest
+        set_override "$KEY_DESIRED" "$newest" && record=$newest
     fi
 }
 # Sets `save_problem`, and `saved` if it succeeds.
@@ -54,22 +54,22 @@ try_to_save() { # record
 }
 report_storage() { # the saved record, `ok` or why this node cannot save
     report="$(generation_of "$1") $2 $(((DRAIN_CHECKS + 1) * INTERVAL_SECONDS))"
-    if [ "$2" != ok ] && [ "$(override "node.$NODE_ID")" != "$report" ]; then
+    if [ "$2" != ok ] && [ "$(override "$KEY_NODE.$NODE_ID")" != "$report" ]; then
         log "cannot save the applications in /data: $2"
     fi
-    set_override "node.$NODE_ID" "$report"
+    set_override "$KEY_NODE.$NODE_ID" "$report"
 }
 # Aether's API lists no addresses, and the CLI needs another node if its own stops.
 report_address() {
     own_address=$(resolve_host "$own_host" | head -n 1 | cut -d ' ' -f 1)
-    if [ -n "$own_address" ]; then set_override "address.$NODE_ID" "$own_address" || true; fi
+    if [ -n "$own_address" ]; then set_override "$KEY_ADDRESS.$NODE_ID" "$own_address" || true; fi
 }
 # The generation of files that somebody has copied onto a running node says nothing about their age. Only a cluster
 # without any deployment takes them. Otherwise they are kept for `app restore`, and the cluster's record is saved again.
 reject_copied_record() {
     [ "$known_record" != unread ] && [ -n "$saved" ] && [ "$saved" != "$known_record" ] || return 0
-    [ -n "$locks" ] || [ -n "$(override desired)" ] || return 0
-    [ "$saved" != "$(override desired)" ] || return 0
+    [ -n "$locks" ] || [ -n "$(override "$KEY_DESIRED")" ] || return 0
+    [ "$saved" != "$(override "$KEY_DESIRED")" ] || return 0
     log "ignoring the files that were copied to $APPLICATIONS: use aether-infra app restore. They are in $REJECTED"
     rm -rf "$REJECTED"
     cp -R "$APPLICATIONS" "$REJECTED"
@@ -82,9 +82,9 @@ remember_saved_record() {
         known_record=$saved
     fi
 }
-# `desired.py` describes the key. It precedes the first report, for which the CLI waits.
+# `protocol.py` describes the key. It precedes the first report, for which the CLI waits.
 report_epoch() {
-    [ -n "$(override epoch)" ] || write_override epoch "$(now)"
+    [ -n "$(override "$KEY_EPOCH")" ] || write_override "$KEY_EPOCH" "$(now)"
 }
 # Sets `record`, and `saved` to the record on this node's disk.
 exchange_record() {
@@ -127,7 +127,7 @@ repeat_record() { # record, reports
         lagging_since=$(now)
     elif [ "$(seconds_since "$lagging_since")" -ge "$RETRY_INTERVAL" ]; then
         lagging_since=$(now)
-        is_newest "$1" && write_override desired "$1"
+        is_newest "$1" && write_override "$KEY_DESIRED" "$1"
     fi
 }
 # Whether a record is the newest one. A deployment is saved by a quorum, so any quorum includes a node that has it.

@@ -63,7 +63,7 @@ function print_facts(slice,    i, active, own_state) {
 
 BEGIN { FS = "\t" }
 # aether-infra.inactive.NODE SLICES
-sub(/^aether-infra\.inactive\./, "", $1) { report[$1] = " " $2 " " }
+sub("^" KEY_INACTIVE "[.]", "", $1) { report[$1] = " " $2 " " }
 # slices SLICE NAME VALUE
 $1 == "slices" && NF == 4 {
     is_slice[$2] = 1

@@ -1,6 +1,6 @@
 # Remember earlier plans, to report applications that make no progress, and to repeat no action too soon.
 #
-# Reads: API_CONFIG FAST_INTERVAL RETRY_INTERVAL planned_since
+# Reads: API_CONFIG FAST_INTERVAL KEY_STALLED RETRY_INTERVAL planned_since
 # Sets: planned_since
 
 planned_since=''  # a line `APPLICATION TIME` for each application of the last plan
@@ -13,9 +13,9 @@ list_overdue() {
     done
 }
 report_stalled() { # `APPLICATION REASON;...`, for `aether-infra status`
-    if [ "$1" = "$(override stalled)" ]; then return; fi
+    if [ "$1" = "$(override "$KEY_STALLED")" ]; then return; fi
     log "stalled: ${1:-nothing}"
-    if [ -n "$1" ]; then write_override stalled "$1"; else delete_resource "$API_CONFIG/aether-infra.stalled"; fi
+    if [ -n "$1" ]; then write_override "$KEY_STALLED" "$1"; else delete_resource "$API_CONFIG/$KEY_STALLED"; fi
 }
 track_plan() { # plan
     report_stalled "$(printf '%s\n' "$(list_overdue)" "$1" | awk -f stalled-applications.awk)"

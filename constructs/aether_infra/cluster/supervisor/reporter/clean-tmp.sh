@@ -1,7 +1,7 @@
 # Remove what deployments leave in /tmp. Aether writes a copy of a JAR whenever it resolves one (`BuiltinRepository`).
 # With the repairs, equal copies are hard links to one file.
 #
-# Reads: API_BLUEPRINTS API_LOADED_SLICES UNUSED_JAR_TIMEOUT jar sha1
+# Reads: API_BLUEPRINTS API_LOADED_SLICES COPY_DIGITS COPY_PATTERN COPY_PREFIX UNUSED_JAR_TIMEOUT jar sha1
 # Sets: jar sha1
 
 list_open_jars() {
@@ -18,7 +18,8 @@ remove_jar() { # JAR
 }
 # The JAR of a temporary copy ends with the copy's name: see `applications/renaming.py`.
 is_of_stopped_copy() { # JAR
-    copy_name=$(tail -c 11 "$1" | grep -ax 'copy-[0-9a-f]*') && response=$(get_all "$API_BLUEPRINTS" "$API_LOADED_SLICES") || return
+    copy_name=$(tail -c $((${#COPY_PREFIX} + COPY_DIGITS)) "$1" | grep -ax "$COPY_PATTERN") || return
+    response=$(get_all "$API_BLUEPRINTS" "$API_LOADED_SLICES") || return
     response=$(printf %s "$response" | json_rows) || return
     ! for name in 'blueprints * id' 'slices *'; do printf '%s\n' "$response" | select_rows "$name"; done | grep -qF "$copy_name"
 }

@@ -4,7 +4,7 @@
 # deletes. A node that has lost the state starts a new epoch, and never gets the earlier keys, nor does one that copies it.
 # A node that has only missed the write of that key still has the epoch, and writes the key again.
 #
-# Reads: API_CONFIG API_CONFIG_OVERRIDES KNOWN_PROBLEMS NODE_ID PROBE_INTERVAL is_core others
+# Reads: API_CONFIG API_CONFIG_OVERRIDES KEY_EPOCH KEY_ORIGIN KNOWN_PROBLEMS NODE_ID PROBE_INTERVAL is_core others
 # Sets: KNOWN_PROBLEMS probed_at
 
 KNOWN_PROBLEMS="$KNOWN_PROBLEMS lost-state"
@@ -14,7 +14,7 @@ compared_at=0 missing_origin=''
 list_peer_origins() {
     for host in $others; do
         if is_serving "$host" && response=$(get "$host" "$API_CONFIG_OVERRIDES"); then
-            printf %s "$response" | json_rows | cut -f 1 | sed -n 's/^aether-infra\.origin\.//p'
+            printf %s "$response" | json_rows | cut -f 1 | sed -n "s/^$KEY_ORIGIN\.//p"
         else
             echo "$missing_origin"
         fi
@@ -22,14 +22,14 @@ list_peer_origins() {
 }
 find_missing_origin() { # epochs
     for origin in $1; do
-        if [ -z "$(override "origin.$origin")" ]; then echo "$origin" && return; fi
+        if [ -z "$(override "$KEY_ORIGIN.$origin")" ]; then echo "$origin" && return; fi
     done
 }
 write_origin() {
-    origin=$(override epoch)
+    origin=$(override "$KEY_EPOCH")
     [ -n "$origin" ] || return
-    if [ -n "$(override "origin.$origin")" ]; then return; fi
-    [ ! -e /tmp/writes-failing ] && ! is_any_node_starting && write_override "origin.$origin" "$NODE_ID"
+    if [ -n "$(override "$KEY_ORIGIN.$origin")" ]; then return; fi
+    [ ! -e /tmp/writes-failing ] && ! is_any_node_starting && write_override "$KEY_ORIGIN.$origin" "$NODE_ID"
 }
 # A write can still be on its way, so a key must be missing twice in a row.
 is_still_missing() { # the epoch that was missing before

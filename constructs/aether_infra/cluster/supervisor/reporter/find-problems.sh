@@ -4,8 +4,8 @@
 # /tmp/saved           has a copy of the saved record, for the parts that must not touch /data
 # /tmp/addresses       has a line `HOST ADDRESS` for each core node, which `get` uses while DNS fails
 #
-# Reads: APPLICATION_TIMEOUT DISK_TIMEOUT NODE_SETTINGS NOT_SERVING_TIMEOUT TIMED_OUT WORKER core_peers is_core java
-#   others own_host
+# Reads: APPLICATION_TIMEOUT DISK_TIMEOUT KEY_ADDRESS NODE_SETTINGS NOT_SERVING_TIMEOUT TIMED_OUT WORKER core_peers
+#   is_core java others own_host
 # Sets: KNOWN_PROBLEMS record_copy
 
 KNOWN_PROBLEMS='overloaded application-port management-port dns data-hung tmp-full supervisor not-serving heap metrics-agent'
@@ -56,7 +56,7 @@ save_addresses() {
     [ ! -e /tmp/health/dns ] && read_overrides || return
     for peer in $core_peers; do
         host=${peer#*:}
-        echo "${host%:*} $(override "address.${peer%%:*}")"
+        echo "${host%:*} $(override "$KEY_ADDRESS.${peer%%:*}")"
     done >/tmp/addresses
 }
 

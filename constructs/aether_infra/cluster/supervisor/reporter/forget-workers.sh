@@ -2,12 +2,12 @@
 #
 # A worker that still runs writes its report again. `cluster/worker_report.py` describes the keys.
 #
-# Reads: API_CONFIG API_CONFIG_OVERRIDES LOCK_TIMEOUT NODE_ID OVERDUE_TIMEOUT STOPPED_WORKER_TIMEOUT TURN_TIMEOUT
-#   expired_locks leader locks overrides
+# Reads: API_CONFIG API_CONFIG_OVERRIDES KEY_APPLIED KEY_DESIRED KEY_EXPIRED KEY_OVERDUE KEY_WORKER MAX_LOCK_SECONDS
+#   NODE_ID OVERDUE_TIMEOUT STOPPED_WORKER_TIMEOUT TURN_TIMEOUT expired_locks leader locks overrides
 # Sets: nothing
 
 list_worker_reports() { # prints `ID REPORT`
-    printf '%s\n' "$overrides" | sed -n 's/^aether-infra\.worker\.//p'
+    printf '%s\n' "$overrides" | sed -n "s/^$KEY_WORKER\.//p"
 }
 # Prints the ids of the workers whose health port lacks their report. Another worker may have the address by now.
 list_silent_workers() {
@@ -19,15 +19,15 @@ list_silent_workers() {
 # A worker of 0.11.0 mistakes the key `expired` for a lock, and does not report. The holder of that lock needs the key
 # only while it may still revive the lock: see `lock.py`.
 forget_expired_lock() {
-    expired_key=$(override expired)
+    expired_key=$(override "$KEY_EXPIRED")
     if [ "$expired_key" != "$last_expired_key" ] || [ -n "$locks" ] || [ -n "$expired_locks" ]; then
         last_expired_key=$expired_key expired_at=$(now)
-    elif [ -n "$expired_key" ] && [ "$(seconds_since "$expired_at")" -gt "$LOCK_TIMEOUT" ] && ! is_any_node_starting; then
-        delete_resource "$API_CONFIG/aether-infra.expired"
+    elif [ -n "$expired_key" ] && [ "$(seconds_since "$expired_at")" -gt "$MAX_LOCK_SECONDS" ] && ! is_any_node_starting; then
+        delete_resource "$API_CONFIG/$KEY_EXPIRED"
     fi
 }
 are_workers_hindered() {
-    [ -n "$locks" ] || [ "$(override applied)" != "$(generation_of "$(override desired)")" ] ||
+    [ -n "$locks" ] || [ "$(override "$KEY_APPLIED")" != "$(generation_of "$(override "$KEY_DESIRED")")" ] ||
         list_worker_reports | cut -d ' ' -f 2 | grep -qx switching || is_any_node_starting
 }
 # A worker that is cut off cannot say that it is behind.
@@ -36,14 +36,14 @@ name_overdue_workers() {
     late_workers=$(printf '%s\n' "$late_workers" "$overrides" |
         awk -v now="$(now)" -v unhindered="$(seconds_since "$hindered_at")" -v timeout="$OVERDUE_TIMEOUT" -v longest="$TURN_TIMEOUT" -f worker-reports.awk -f time-workers.awk)
     overdue_workers=$(echo "$late_workers" | sed -n 's/ .* overdue$//p' | sort | tr '\n' ' ')
-    named_workers=$(override overdue)
+    named_workers=$(override "$KEY_OVERDUE")
     [ "${overdue_workers:--}" != "${named_workers:--}" ] && [ -z "$locks" ] && ! is_any_node_starting || return
-    write_override overdue "${overdue_workers:--}"
+    write_override "$KEY_OVERDUE" "${overdue_workers:--}"
 }
 forget_vanished_workers() {
     last_silent_workers=$silent_workers silent_workers=''
     [ -e /tmp/connected ] && [ -n "$API_CONFIG" ] && response=$(get_all "$API_CONFIG_OVERRIDES") || return
-    has_json_key "$response" aether-infra.worker. || has_json_key "$response" aether-infra.expired || return
+    has_json_key "$response" "$KEY_WORKER." || has_json_key "$response" "$KEY_EXPIRED" || return
     read_status 127.0.0.1 || return
     if [ "$leader" != "$NODE_ID" ]; then late_workers='' && return; fi
     read_overrides || return
@@ -54,6 +54,6 @@ forget_vanished_workers() {
     for id in $silent_workers; do
         has_line "$last_silent_workers" "$id" || continue
         log "removing the report of $id, which does not respond"
-        delete_resource "$API_CONFIG/aether-infra.worker.$id"
+        delete_resource "$API_CONFIG/$KEY_WORKER.$id"
     done
 }

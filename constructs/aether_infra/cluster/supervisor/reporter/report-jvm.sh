@@ -3,7 +3,7 @@
 # The key `jvm.ID` outlives the process, and the next one may have an older supervisor. So the value starts with the
 # time of the node's lifecycle state, which every process sets anew.
 #
-# Reads: API_CONFIG API_CONFIG_OVERRIDES API_LIFECYCLES MANAGEMENT_PORT NODE_ID PROBE_INTERVAL WGET_KEY_FILE
+# Reads: API_CONFIG API_CONFIG_OVERRIDES API_LIFECYCLES KEY_JVM MANAGEMENT_PORT NODE_ID PROBE_INTERVAL WGET_KEY_FILE
 #   WRITE_TIMEOUT is_core jvm_report members voter_hosts
 # Sets: nothing
 
@@ -24,8 +24,8 @@ change_jvm_key() { # path, options of wget
 # Each worker has a new id, so their keys would accumulate.
 remove_former_workers() {
     read_status "$report_host" || return
-    for id in $(printf '%s\n' "$reported_keys" | cut -f 1 | sed -n 's/^aether-infra\.jvm\.//p'); do
-        has_line "$members" "$id" || has_line "$(core_ids)" "$id" || change_jvm_key "$API_CONFIG/aether-infra.jvm.$id" --method DELETE
+    for id in $(printf '%s\n' "$reported_keys" | cut -f 1 | sed -n "s/^$KEY_JVM\.//p"); do
+        has_line "$members" "$id" || has_line "$(core_ids)" "$id" || change_jvm_key "$API_CONFIG/$KEY_JVM.$id" --method DELETE
     done
 }
 write_jvm_key() {
@@ -33,11 +33,11 @@ write_jvm_key() {
     time=$(printf %s "$response" | json_rows | awk -v node="$NODE_ID" -f lifecycle-time.awk)
     jvm_value="$time $jvm_report"
     response=$(get "$report_host" "$API_CONFIG_OVERRIDES") && reported_keys=$(printf %s "$response" | json_rows) || return
-    if [ "$(printf '%s\n' "$reported_keys" | select_rows "aether-infra.jvm.$NODE_ID")" = "$jvm_value" ]; then return; fi
+    if [ "$(printf '%s\n' "$reported_keys" | select_rows "$KEY_JVM.$NODE_ID")" = "$jvm_value" ]; then return; fi
     ! is_any_node_starting || return
     if [ "$is_core" = no ]; then remove_former_workers; fi
     change_jvm_key "$API_CONFIG" --header 'Content-Type: application/json' \
-        --post-data "{\"key\":\"aether-infra.jvm.$NODE_ID\",\"value\":\"$jvm_value\"}"
+        --post-data "{\"key\":\"$KEY_JVM.$NODE_ID\",\"value\":\"$jvm_value\"}"
 }
 report_jvm() {
     is_in_cluster && [ ! -e /tmp/writes-failing ] && describe_jvm || return

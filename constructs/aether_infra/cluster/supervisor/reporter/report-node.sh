@@ -2,8 +2,8 @@
 #
 # The CLI reaches only the management API, so it reads the keys `problems.ID`, `restarts.ID` and `serving.ID`.
 #
-# Reads: API_CONFIG API_REUSES_IDS DRAIN_CHECKS INTERVAL_SECONDS KNOWN_PROBLEMS NODE_ID PROBLEM_INTERVAL
-#   PROBLEM_LOG_INTERVAL REPORT_INTERVAL history is_core probed_at problem problems
+# Reads: API_CONFIG API_REUSES_IDS DRAIN_CHECKS INTERVAL_SECONDS KEY_PROBLEMS KEY_RESTARTS KEY_SERVING KNOWN_PROBLEMS
+#   NODE_ID PROBLEM_INTERVAL PROBLEM_LOG_INTERVAL REPORT_INTERVAL history is_core probed_at problem problems
 # Sets: history problem problems
 
 list_problems() { # sets `problems`
@@ -31,12 +31,12 @@ write_reports() {
     # The keys are compared again after each test write.
     if [ "$problems $history $join_time $probed_at" = "$last_reports" ]; then return; fi
     ! is_any_node_starting && read_overrides || return
-    if [ -n "$problems" ] || [ -n "$(override "problems.$NODE_ID")" ]; then
-        set_override "problems.$NODE_ID" "${problems:--}" || return
+    if [ -n "$problems" ] || [ -n "$(override "$KEY_PROBLEMS.$NODE_ID")" ]; then
+        set_override "$KEY_PROBLEMS.$NODE_ID" "${problems:--}" || return
     fi
-    if [ -n "$history" ]; then set_override "restarts.$NODE_ID" "${history%;}" || return; fi
+    if [ -n "$history" ]; then set_override "$KEY_RESTARTS.$NODE_ID" "${history%;}" || return; fi
     if [ -n "$join_time" ]; then
-        [ -e /tmp/health/serving ] && set_override "serving.$NODE_ID" $((join_time + DRAIN_CHECKS * INTERVAL_SECONDS)) || return
+        [ -e /tmp/health/serving ] && set_override "$KEY_SERVING.$NODE_ID" $((join_time + DRAIN_CHECKS * INTERVAL_SECONDS)) || return
     fi
     last_reports="$problems $history $join_time $probed_at"
 }

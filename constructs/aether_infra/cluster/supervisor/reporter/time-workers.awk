@@ -8,8 +8,8 @@ function is_overdue(id, mark,    seconds) {
     return state[id] == "serving" && seconds >= timeout && unhindered >= timeout
 }
 
-$1 == "aether-infra.desired" { split($2, record, ";") }
-$1 == "aether-infra.overdue" { overdue = $2 }
+$1 == KEY_DESIRED { split($2, record, ";") }
+$1 == KEY_OVERDUE { overdue = $2 }
 NF == 1 && split($0, earlier, " ") { since[earlier[1]] = earlier[2] }
 END {
     for (id in state) {

@@ -1,6 +1,7 @@
 # Carry the applications from one cluster of slots to the next.
 #
-# Reads: API_CONFIG_OVERRIDES API_EARLIER_CONFIG_OVERRIDES FAST_INTERVAL JOIN_TIMEOUT is_core others record
+# Reads: API_CONFIG_OVERRIDES API_EARLIER_CONFIG_OVERRIDES FAST_INTERVAL JOIN_TIMEOUT KEY_APPLIED KEY_DESIRED is_core
+#   others record
 # Sets: overrides record
 
 copy_applications() ( # A slot without a volume would otherwise enter the next cluster empty.
@@ -12,7 +13,7 @@ copy_applications() ( # A slot without a volume would otherwise enter the next c
             response=$(get "$source" "$overrides_path") && break
         done || continue
         overrides=$(printf %s "$response" | json_rows)
-        record=$(override desired)
+        record=$(override "$KEY_DESIRED")
         if ! is_newer "$record" "$(read_saved_record)" || save_record "$record"; then is_copied=yes; fi
     done
     [ "$is_copied" = yes ]
@@ -21,7 +22,7 @@ is_restored() {
     read_overrides && slice_facts=$(observe_slices) || return
     desired=$(newest_record "$(read_saved_record)")
     if [ -z "$desired" ]; then return; fi
-    [ "$(override applied)" = "$(generation_of "$desired")" ] &&
+    [ "$(override "$KEY_APPLIED")" = "$(generation_of "$desired")" ] &&
         ! printf '%s\n' "$(wanted_slices "$desired")" "$slice_facts" | assess_applications | grep -q ' 0$'
 }
 # Runs in the background. Creates /tmp/slot-restored once the applications run, or have had their time to start.

@@ -13,7 +13,7 @@ function count_vote(vote) {
 }
 
 BEGIN { FS = "\t" }
-$1 == "aether-infra.desired" { desired = $2 }
-$1 == "aether-infra.applied" { applied = $2 }
-$1 ~ /^aether-infra\.node\./ { if ($2 ~ /^0 /) empty_disks++; else used_disks++ }
+$1 == KEY_DESIRED { desired = $2 }
+$1 == KEY_APPLIED { applied = $2 }
+index($1, KEY_NODE ".") == 1 { if ($2 ~ /^0 /) empty_disks++; else used_disks++ }
 $0 == "end" { count_vote(find_vote()) }

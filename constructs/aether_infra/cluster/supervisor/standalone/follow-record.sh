@@ -5,7 +5,7 @@
 # /tmp/worker/lacks       names an application that the core nodes run, and of which this process can start no version
 # /tmp/worker/delay       the seconds from a failed start to the next restart, if an earlier restart has not helped
 #
-# Reads: BEHIND_TIMEOUT CORE_MAX DOWNLOAD_STAGGER FAILED_VERSION_TIMEOUT FAST_INTERVAL FULL_ROUND_INTERVAL
+# Reads: CORE_MAX DOWNLOAD_STAGGER FAILED_VERSION_TIMEOUT FAST_INTERVAL FOLLOW_SECONDS FULL_ROUND_INTERVAL
 #   INTERVAL_SECONDS LONGEST_RESTART_INTERVAL TURN_TIMEOUT WORKER applications directory has_custom_command line
 #   needed_turn record round_at worker_rank
 # Sets: directory needed_turn record round_at
@@ -107,7 +107,7 @@ is_long_behind() {
     if [ "$needed_turn" = switch ] || [ -e "$WORKER/turn" ]; then
         is_behind_for "$TURN_TIMEOUT"
     else
-        is_behind_for "$BEHIND_TIMEOUT"
+        is_behind_for "$FOLLOW_SECONDS"
     fi
 }
 run_follower_round() {
@@ -115,7 +115,7 @@ run_follower_round() {
     if update_record; then unread_since=''; else unread_since=${unread_since:-$round_at}; fi
     if is_follow_due; then try_to_follow; fi
     take_turn "$needed_turn"
-    set_flag /tmp/health/no-record [ $((round_at - ${unread_since:-$round_at})) -ge "$BEHIND_TIMEOUT" ]
+    set_flag /tmp/health/no-record [ $((round_at - ${unread_since:-$round_at})) -ge "$FOLLOW_SECONDS" ]
     if is_long_behind; then set_flag /tmp/health/behind true; fi
     publish_report
 }

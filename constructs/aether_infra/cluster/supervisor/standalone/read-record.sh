@@ -6,8 +6,8 @@
 #     wanted            a line `ID ARTIFACT STAGE SHA1` for each JAR of the application; missing once it is deleted
 #     kept              exists if the core nodes have lost the application, instead of deleting it
 #
-# Reads: API_CONFIG_OVERRIDES CORE_MAX HEALTH_PORT REQUEST_TIMEOUT TAB WORKER applications core_keys directory
-#   queried_host quorum_size record round_at voter_hosts
+# Reads: API_CONFIG_OVERRIDES CORE_MAX HEALTH_PORT KEY_COPY KEY_DESIRED KEY_EPOCH KEY_STALLED REQUEST_TIMEOUT TAB
+#   WORKER applications core_keys directory queried_host quorum_size record round_at voter_hosts
 # Sets: TAB WORKER applications core_keys directory queried_host record
 
 WORKER=/tmp/worker
@@ -31,14 +31,14 @@ read_core_keys() {
     fi
     [ -n "$core_keys" ]
 }
-print_core_key() { # key below aether-infra
-    printf '%s\n' "$core_keys" | select_rows "aether-infra.$1"
+print_core_key() { # key
+    printf '%s\n' "$core_keys" | select_rows "$1"
 }
-has_core_row() { # its start, below aether-infra
+has_core_row() { # its start
     core_rows=$NEWLINE$core_keys$NEWLINE
-    case $core_rows in *"${NEWLINE}aether-infra.$1"*) ;; *) return 1 ;; esac
+    case $core_rows in *"${NEWLINE}$1"*) ;; *) return 1 ;; esac
 }
-has_core_key() { # key below aether-infra, value
+has_core_key() { # key, value
     has_core_row "$1$TAB$2$NEWLINE"
 }
 # A deployment can still undo a record that it has not applied. Only a new worker takes one, because it has nothing else.
@@ -60,14 +60,14 @@ replace_file() { # file, content; a full disk keeps the old content
 # deleted. But no generation is lower than the time of the restart before it, so a lower one has come from their disks.
 continues_record() { # record
     is_newer "$1" "$record" || return
-    core_epoch=$(print_core_key epoch)
+    core_epoch=$(print_core_key "$KEY_EPOCH")
     if [ "$core_epoch" = "$(cat "$WORKER/epoch" 2>/dev/null)" ]; then return; fi
     is_newer "$core_epoch" "$1" && is_newer "$epoch_confirmed_at" "$1"
 }
 confirm_epoch() {
     epoch_confirmed_at=$round_at
-    if has_core_key epoch "$epoch"; then return; fi
-    epoch=$(print_core_key epoch) && replace_file "$WORKER/epoch" "$epoch"
+    if has_core_key "$KEY_EPOCH" "$epoch"; then return; fi
+    epoch=$(print_core_key "$KEY_EPOCH") && replace_file "$WORKER/epoch" "$epoch"
 }
 accept_record() { # record
     recorded_rows=$(record_rows "$1" | awk -f artifacts.awk -f worker-rows.awk) || return
@@ -91,10 +91,10 @@ accept_record() { # record
 # Fails if the record cannot be read.
 update_record() {
     query_next_core_node || return
-    if ! has_core_key desired "$record"; then
+    if ! has_core_key "$KEY_DESIRED" "$record"; then
         agreed_record=$(print_agreed_record) || return
         # The epoch must come from a node that has this record.
-        [ "$agreed_record" = 0 ] || has_core_key desired "$agreed_record" || return 0
+        [ "$agreed_record" = 0 ] || has_core_key "$KEY_DESIRED" "$agreed_record" || return 0
         [ "$agreed_record" = "$record" ] || accept_record "$agreed_record" || return
     fi
     confirm_epoch
@@ -102,8 +102,8 @@ update_record() {
 
 # Prints the lines of a copy of the wanted version, if it has one: see `applications/temporary_copy.py`. Fails if that is unknown.
 find_copy() { # directory
-    has_core_key desired "$record" || return
-    { cat "$1/wanted" && print_core_key "copy.${1##*/}"; } | awk -f match-copy.awk
+    has_core_key "$KEY_DESIRED" "$record" || return
+    { cat "$1/wanted" && print_core_key "$KEY_COPY.${1##*/}"; } | awk -f match-copy.awk
 }
 # Prints `runs` or `fails` for what an application does on the core nodes, or nothing if that is unknown. It is also down
 # for a moment during an update and after a restart, but the leader then does not report it as stalled.
@@ -112,6 +112,6 @@ query_application() { # name
         request "$REQUEST_TIMEOUT" "http://$host:$HEALTH_PORT/metrics.txt" 2>/dev/null
     done | grep -F "aether_infra_application_running{application=\"$1\"}" | sort | case $(tail -n 1) in
     *1) echo runs ;;
-    *0) print_core_key stalled | tr ';' '\n' | grep -q "^ *$1:" && echo fails ;;
+    *0) print_core_key "$KEY_STALLED" | tr ';' '\n' | grep -q "^ *$1:" && echo fails ;;
     esac
 }

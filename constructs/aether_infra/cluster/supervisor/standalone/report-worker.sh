@@ -2,8 +2,8 @@
 #
 # /tmp/health/ID.txt  has the report. The CLI reaches only the core nodes, so it reads their key `worker.ID`
 #
-# Reads: API_CONFIG KNOWN_PROBLEMS MANAGEMENT_PORT NODE_ID PROBE_INTERVAL REQUEST_TIMEOUT TAB WGET_KEY_FILE WORKER
-#   WRITE_TIMEOUT core_keys jvm_report line problems queried_host voter_hosts
+# Reads: API_CONFIG KEY_LOCK KEY_WORKER KNOWN_PROBLEMS MANAGEMENT_PORT NODE_ID PROBE_INTERVAL REQUEST_TIMEOUT TAB
+#   WGET_KEY_FILE WORKER WRITE_TIMEOUT core_keys jvm_report line problems queried_host voter_hosts
 # Sets: KNOWN_PROBLEMS line queried_host
 
 KNOWN_PROBLEMS="$KNOWN_PROBLEMS behind no-record standalone-agent"
@@ -56,11 +56,11 @@ are_core_nodes_steady() {
 }
 # The writes of all workers could also disturb the instances that a deployment starts. The keys can be minutes old.
 may_write_to_core() {
-    [ -n "$core_keys" ] && ! has_core_row lock. && are_core_nodes_steady && read_core_keys && ! has_core_row lock.
+    [ -n "$core_keys" ] && ! has_core_row "$KEY_LOCK." && are_core_nodes_steady && read_core_keys && ! has_core_row "$KEY_LOCK."
 }
 write_report() { # report
     WGETRC=$WGET_KEY_FILE-operator request "$REQUEST_TIMEOUT" -t 1 --header 'Content-Type: application/json' \
-        --post-data "{\"key\":\"aether-infra.worker.$NODE_ID\",\"value\":\"$1\"}" \
+        --post-data "{\"key\":\"$KEY_WORKER.$NODE_ID\",\"value\":\"$1\"}" \
         "http://$queried_host:$MANAGEMENT_PORT$API_CONFIG" >/dev/null 2>&1
 }
 # There is no heartbeat. The leader removes the key of a worker that has vanished: see `forget-workers.sh`.
@@ -69,7 +69,7 @@ publish_report() {
     last_worker_report=$worker_report
     compose_report
     if [ "$worker_report" != "$last_worker_report" ]; then replace_file "/tmp/health/$NODE_ID.txt" "$worker_report"; fi
-    if has_core_key "worker.$NODE_ID" "$worker_report"; then return; fi
+    if has_core_key "$KEY_WORKER.$NODE_ID" "$worker_report"; then return; fi
     is_report_due && may_write_to_core || return
     written_headline=$headline written_at=$(now)
     write_report "$worker_report"
@@ -77,7 +77,7 @@ publish_report() {
 # Problems can come and go, so they wait longer than a report that has not arrived.
 is_report_due() {
     if [ "$headline" != "$written_headline" ]; then return; fi
-    if has_core_row "worker.$NODE_ID$TAB${headline%%;*};"; then set -- "$PROBE_INTERVAL"; else set -- "$WRITE_TIMEOUT"; fi
+    if has_core_row "$KEY_WORKER.$NODE_ID$TAB${headline%%;*};"; then set -- "$PROBE_INTERVAL"; else set -- "$WRITE_TIMEOUT"; fi
     [ "$(seconds_since "$written_at")" -ge "$1" ]
 }
 # This tells a scale-in from a worker that is cut off, so it does not wait for the end of a deployment.

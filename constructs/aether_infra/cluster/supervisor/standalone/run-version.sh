@@ -1,7 +1,7 @@
 # Start and stop one version of an application on a standalone worker. A version is a line `ID ARTIFACT STAGE SHA1` for
 # each of its JARs, slices first.
 #
-# Reads: API_BLUEPRINTS API_SLICES JOIN_TIMEOUT POLL_INTERVAL PUBLISH_DELAY WRITE_TIMEOUT artifact stage
+# Reads: API_BLUEPRINTS API_SLICES JOIN_TIMEOUT POLL_INTERVAL PUBLISH_SECONDS WRITE_TIMEOUT artifact stage
 # Sets: artifact stage
 
 list_slices() { # version, optional last stage
@@ -40,7 +40,7 @@ start_version() { # version
     for last_stage in $(echo "$1" | cut -d ' ' -f 3 | grep -vx -e - | sort -nu); do
         start_stage "${1%% *}" "$(list_slices "$1" "$last_stage")" || return
     done
-    pause "$PUBLISH_DELAY"
+    pause "$PUBLISH_SECONDS"
 }
 # The record has no stages for a blueprint with `resources.toml`, or from another tool. But Aether's Maven plugin lists
 # each slice after those that it calls.
@@ -51,7 +51,7 @@ start_in_order() { # version
         started_slices=$(printf '%s\n' "$started_slices" "$next_slice" | grep .)
         start_stage "${1%% *}" "$started_slices" || return
     done
-    pause "$PUBLISH_DELAY"
+    pause "$PUBLISH_SECONDS"
 }
 # Returns 1 if a slice keeps running, and 2 if that is unknown.
 await_stop() { # slices

@@ -8,7 +8,7 @@
 #     suspected       a new process has tried it first, and has not started any version since
 #     excused         has failed here, and on the core nodes too
 #
-# Reads: BEHIND_TIMEOUT WORKER
+# Reads: FOLLOW_SECONDS WORKER
 # Sets: needed_turn
 
 runs_version() { # file
@@ -60,7 +60,7 @@ cover_switch() { # directory
         start_file "$1/copy" "$copy_version" || note_failure "$1"
     else
         # The core nodes do not save the JARs of a copy.
-        is_behind_for "$BEHIND_TIMEOUT" && do_without_copy "$1" 'its JARs cannot be downloaded'
+        is_behind_for "$FOLLOW_SECONDS" && do_without_copy "$1" 'its JARs cannot be downloaded'
     fi
 }
 # A version can end Java, or break it for the old version too. The next process then starts with the old one.

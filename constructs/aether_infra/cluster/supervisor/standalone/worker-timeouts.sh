@@ -1,11 +1,8 @@
 # The timeouts that only a standalone worker needs, in seconds.
 #
 # Reads: nothing
-# Sets: BEHIND_TIMEOUT DOWNLOAD_STAGGER FAILED_VERSION_TIMEOUT LONGEST_RESTART_INTERVAL POLL_INTERVAL PUBLISH_DELAY
-#   TURN_STAGGER
+# Sets: DOWNLOAD_STAGGER FAILED_VERSION_TIMEOUT LONGEST_RESTART_INTERVAL POLL_INTERVAL TURN_STAGGER
 
-# A worker cannot read or run the record. It then reports a problem, and keeps serving.
-BEHIND_TIMEOUT=60
 # Between two workers that ask for a turn.
 TURN_STAGGER=3
 # The workers spread the starts of their downloads over at most this time.
@@ -15,5 +12,3 @@ FAILED_VERSION_TIMEOUT=120
 LONGEST_RESTART_INTERVAL=1920
 # Between two checks of a slice that is starting or stopping.
 POLL_INTERVAL=0.2
-# A node lists an instance as active just before it publishes the routes.
-PUBLISH_DELAY=1

@@ -8,13 +8,13 @@
 # The cluster's state is in the memory of the core nodes, and no instance can start without writes. So a node restarts
 # only if the others have everything that it has.
 #
-# Reads: API_CONFIG API_CONFIG_OVERRIDES API_LOADED_SLICES DISCONNECTED_TIMEOUT FAILING_WRITES_TIMEOUT
+# Reads: API_CONFIG API_CONFIG_OVERRIDES API_LOADED_SLICES DISCONNECTED_TIMEOUT FAILING_WRITES_TIMEOUT KEY_PREFIX
 #   LOST_QUORUM_TIMEOUT READINESS_PATH STILL_FAILING_WRITES_TIMEOUT core has_joined has_quorum idle_seconds is_ready
 #   is_suspended others state
 # Sets: nothing
 
 cluster_keys() { # host
-    get "$1" "$API_CONFIG_OVERRIDES" | json_rows | grep '^aether-infra\.' | sort
+    get "$1" "$API_CONFIG_OVERRIDES" | json_rows | grep "^$KEY_PREFIX" | sort
 }
 has_same_state() { # host
     get "$1" "$READINESS_PATH" >/dev/null && [ "$(cluster_keys "$1")" = "$own_keys" ]

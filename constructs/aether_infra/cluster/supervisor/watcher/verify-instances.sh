@@ -2,8 +2,9 @@
 #
 # The states that 1.0.0-alpha lists can be wrong in both directions: see `applications/instances.py`.
 #
-# Reads: API_LOADED_SLICES API_NODE_ROUTES API_SLICES FULL_ROUND_INTERVAL NODE_ID can_write core has_joined inactive
-#   is_complete is_core is_ready locks observed_at overrides record_copy should_serve state
+# Reads: API_LOADED_SLICES API_NODE_ROUTES API_SLICES DRAIN_WORKERS FULL_ROUND_INTERVAL KEY_INACTIVE KEY_PREFIX
+#   NODE_ID can_write core has_joined inactive is_complete is_core is_ready locks observed_at overrides record_copy
+#   should_serve state
 # Sets: has_lost_instance has_state inactive is_complete is_draining is_needed is_suspended loaded_count runs_all
 
 # Sets the variables that `assess-instances.awk` describes.
@@ -20,7 +21,7 @@ $({ printf %s "$loaded" | json_rows; echo "$running" | sort; } |
 FIELDS
     # A slice is reported in its second round, because more writes during a start cause more wrong states.
     if [ "$is_core" = yes ] && { [ -z "$inactive" ] || [ "$inactive" = "$last_inactive" ]; }; then
-        set_override "inactive.$NODE_ID" "${inactive:--}"
+        set_override "$KEY_INACTIVE.$NODE_ID" "${inactive:--}"
     fi
 }
 # The old version is about to stop, or has, and nothing on this node takes its requests.
@@ -30,9 +31,9 @@ lacks_copy() {
 
 observe_worker_state() {
     # A deployment that stops instances makes this worker lose its routes, so it leaves the load balancer first.
-    if echo "$locks" | cut -f 2 | grep -q '^drain '; then is_draining=yes; else is_draining=no; fi
+    if echo "$locks" | cut -f 2 | grep -q "^$DRAIN_WORKERS "; then is_draining=yes; else is_draining=no; fi
     # Some workers never sync the cluster state. A synced state always contains keys from the core nodes.
-    if echo "$overrides" | grep -q '^aether-infra\.'; then has_state=yes; else has_state=no; fi
+    if echo "$overrides" | grep -q "^$KEY_PREFIX"; then has_state=yes; else has_state=no; fi
 }
 # A core node joins once the keeper has had its turn, and the applications of its record have been restored.
 observe_restore() {

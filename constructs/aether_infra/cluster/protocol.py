@@ -1,0 +1,96 @@
+"""The protocol of releases: what the CLI, the core nodes' keepers and the standalone workers must agree on.
+
+They communicate through keys in the cluster's dynamic configuration. The supervisor's scripts get these definitions as
+variables: see `supervisor/protocol_variables.py`. Several versions of Aether Infra run side by side during an upgrade,
+so no name may change.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum, auto
+from typing import Final
+
+from aether_infra.cluster.dialects import Bug, Dialect
+
+KEY_PREFIX: Final = "aether-infra."
+
+
+class Key(StrEnum):
+    """A key below `KEY_PREFIX`, or a family of keys such as `node.ID`."""
+
+    DESIRED = auto()
+    """The record of the applications: see `applications/desired.py`."""
+    APPLIED = auto()
+    """The last generation that was fully applied. It is `replacing ID` while an application is being replaced, and
+    `replacing -` while only its JARs are."""
+    EPOCH = auto()
+    """The Unix time at which the nodes last started without these keys. No new generation is lower, so a change
+    outranks every disk and backup of an earlier cluster."""
+    ORIGIN = auto()
+    """`origin.TIME` exists for each epoch, to show which nodes lack the state: see `compare-state.sh`."""
+    LOCK = auto()
+    """`lock.TOKEN`: see `applications/lock.py`."""
+    EXPIRED = auto()
+    """The full name of the last lock that has expired."""
+    COPY = auto()
+    """`copy.NAME` is the temporary copy of an application's current version: see `applications/temporary_copy.py`."""
+    STALLED = auto()
+    """`ID REASON;...`: why the leader cannot converge an application. The id `*` stands for all."""
+    OVERDUE = auto()
+    """The standalone workers that have been behind for too long: see `worker_report.py`."""
+    CHECKED = auto()
+    """The time of the CLI's last test write."""
+    APPLICATIONS = auto()
+    """Exists only if a supervisor has saved the applications in format 1."""
+
+    # Each of the others is followed by a node's id.
+    NODE = auto()
+    """`GENERATION STORAGE DRAIN_SECONDS`: the generation that a core node has saved, and its disk status."""
+    ADDRESS = auto()
+    """The IP address of a core node, which Aether's API does not report."""
+    INACTIVE = auto()
+    """`ARTIFACT ...` or `-`: the slices that a core node should run but does not, whatever Aether lists."""
+    PROBE = auto()
+    """`TIME [PERCENT]`: a core node's last test write, and how much of its CPU limit it used in a minute."""
+    PROBLEMS = auto()
+    """`WORD ...` or `-`: what is wrong with a core node. `operations/causes.py` explains the words."""
+    RESTARTS = auto()
+    """`NUMBER TIME REASON [OBSERVATIONS];...`: a core node's last three restarts, oldest first."""
+    SERVING = auto()
+    """The time by which every load balancer has noticed that a core node has joined."""
+    JVM = auto()
+    """Whether a core node or a forwarding worker has the repairs, and its heap: see `applications/node_jvms.py`."""
+    WORKER = auto()
+    """What a standalone worker runs: see `worker_report.py`."""
+
+    @property
+    def full_name(self) -> str:
+        """The name in the dynamic configuration."""
+        return KEY_PREFIX + self
+
+
+REPLACING: Final = "replacing"
+"""The first word of the key `applied` during a change."""
+DRAIN_WORKERS: Final = "drain"
+"""The first word of a lock that takes the forwarding workers out of the load balancer."""
+
+OWN_GROUP: Final = "infra.aether:"
+"""The start of the coordinates of our temporary blueprints, which never belong in the record."""
+COPY_PREFIX: Final = "copy-"
+COPY_DIGITS: Final = 6
+COPY_PATTERN: Final = COPY_PREFIX + "[0-9a-f]" * COPY_DIGITS  # older versions of mawk lack `{6}`
+"""The name of a temporary copy. It is the artifact of the copy's blueprint, and precedes the group of each slice."""
+COPY_ID_PREFIX: Final = OWN_GROUP + COPY_PREFIX
+
+MAX_LOCK_SECONDS: Final = 60
+"""The lifetime of a lock that states none, as in Aether Infra 0.6. Its supervisors apply this to every lock, so none
+lasts longer."""
+PUBLISH_SECONDS: Final = 1
+"""A node lists an instance as active just before it publishes the routes."""
+FOLLOW_SECONDS: Final = 60
+"""How long a standalone worker may take to read and run the record. It then reports a problem, and keeps serving."""
+
+
+def updates_in_place(dialect: Dialect) -> bool:
+    """Whether Aether replaces the instances of a running version. Otherwise that version must stop first."""
+    return not dialect.has(Bug.RESTORES_REPLACED_VERSIONS)
