@@ -109,8 +109,7 @@ def main() -> None:
         "garbage_collector": "g1",
         "repairs": not options.control,
     }
-    # All nodes share one host, and the optimizing compiler would take most of its CPU.
-    setup = Setup("ours", options.vcpus, "-XX:TieredStopAtLevel=1", worker_mode="standalone", cluster=cluster)
+    setup = Setup("ours", options.vcpus, worker_mode="standalone", cluster=cluster)
     with launch("releases_cluster", options, setup) as call:
         call("begin", first=asdict(first), workers=options.workers, rate=options.rate)
         surprises = run_changes(call, changes)
