@@ -17,7 +17,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 # `.ci/run` sets REPORT, to check which tests were skipped.
 pytest = pytest $(if $(REPORT),--junitxml=$(REPORT))
-fast_options = -m "not (slow or terraform or further)"
+fast_options = -m "not (emulated or real or further)"
 # More processes than cores, because Terraform waits most of the time.
 slow_pytest = $(pytest) -n 6 --dist worksteal --timeout 2400 --durations 40
 
@@ -38,11 +38,11 @@ coverage: setup ## run all cases of the fast tests with branch coverage, and fai
 	$(MAKE) test fast_options=--cov
 
 .PHONY: test-slow
-test-slow: setup environments ## run the slow and integration tests, except those that are marked weekly
-	$(slow_pytest) -m "(slow or terraform) and not weekly" $(ARGS)
+test-slow: setup environments ## run the emulated tests, except those that are marked weekly
+	$(slow_pytest) -m "(emulated or real) and not weekly" $(ARGS)
 
 .PHONY: test-all
-test-all: setup environments ## run all tests, including the slow and integration tests
+test-all: setup environments ## run all fast and emulated tests
 	$(slow_pytest) -m "" $(ARGS)
 
 .PHONY: test-boot
@@ -54,8 +54,6 @@ test-previous: setup ## run the previous release's apps, documented programs and
 	python tools/previous_release.py -n auto $(ARGS)
 
 with_nodes = jar=$${AETHER_NODE_JAR:-$$(python tools/download_node.py .environments/aether)} && AETHER_NODE_JAR=$$jar
-# Every test file that can use a real node reads NODE_JAR.
-node_tests = $$(grep -rlw --include 'test_*.py' -e NODE_JAR -e AETHER_NODE_JAR tests/*/)
 
 .PHONY: test-selected
 test-selected: setup .environments/guest/installed ## test each guarantee once with real Aether nodes; downloads the JAR unless AETHER_NODE_JAR is set
@@ -63,7 +61,7 @@ test-selected: setup .environments/guest/installed ## test each guarantee once w
 
 .PHONY: test-nodes
 test-nodes: setup .environments/guest/installed ## run all tests that can use real nodes, one at a time; takes hours
-	$(with_nodes) $(pytest) -m "" $(node_tests) $(ARGS)
+	$(with_nodes) $(pytest) -m real $(ARGS)
 
 .PHONY: acceptance
 acceptance: setup ## deploy, test and destroy a cluster in your own account: make acceptance CLOUD=aws

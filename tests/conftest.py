@@ -18,7 +18,6 @@ from synthesis import CACHE_VARIABLE, synthesized_stacks  # imports aether_infra
 
 from aether_infra.compat.legacy_state import GUARD_NAME
 from aether_infra.remote import executables
-from configs import BASIC_EXAMPLES, CONFIGS
 
 # Every run uses the same examples, regardless of load. `--hypothesis-profile=search` tries new ones.
 settings.register_profile("search", deadline=None, suppress_health_check=[HealthCheck.too_slow])
@@ -37,32 +36,9 @@ os.environ |= FAST_PLUGINS
 # The clouds' SDKs keep millions of objects alive, and every full collection visits all of them.
 gc.set_threshold(50_000, 20, 20)
 
-pytest_plugins = ["subprocess_fixtures"]
+pytest_plugins = ["longest_first", "subprocess_fixtures", "tiers"]
 
 ROOT = Path(__file__).parents[1]
-LONGEST = (
-    "kubernetes/test_real_pods.py",
-    "provisioning/test_mistakes.py",
-    "cli/test_deploy_and_destroy.py",
-    "provisioning/test_remedies.py",
-    "rollout/test_*.py",
-    "vm/test_boot.py",
-    "azure/test_deployment.py",
-    "oracle/test_deployment.py",
-    "gcp/test_deployment.py",
-    "aws/test_terraform.py",
-    "kubernetes/test_deploy.py",
-    "review/test_every_key.py",
-    "aws/test_team_stack.py",
-    "provisioning/test_released_states.py",
-    "provisioning/test_documented_mistakes.py",
-    "image/test_containers.py",
-    "kubernetes/test_updates.py",
-)
-CLUSTERS = ("cluster/test_running_clusters.py", "cluster/test_slots.py", "cluster/test_stressed_clusters.py")
-"""Tests that run a cluster in real time. Many of them at once starve each other, so two workers start with all."""
-FURTHER_CONFIGS = CONFIGS.keys() - BASIC_EXAMPLES.values()
-_started_matrices: set[str] = set()
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -74,39 +50,6 @@ def pytest_configure(config: pytest.Config) -> None:
         use_wrapped_mirrors(Path(directory.name))
         # `App()` creates these directories, and fails if another worker does so at the same moment.
         Path("cdktf.out/stacks").mkdir(parents=True, exist_ok=True)
-
-
-def pytest_itemcollected(item: pytest.Item) -> None:
-    """Mark what `make test` leaves out: integration tests, further configurations, and further cases of a matrix."""
-    if item.path.is_relative_to(ROOT / "tests/integration"):
-        item.add_marker(pytest.mark.slow)
-    test, _, case = item.nodeid.removesuffix("]").partition("[")
-    if case.removesuffix(".toml") in FURTHER_CONFIGS:
-        item.add_marker(pytest.mark.further)
-    if item.get_closest_marker("matrix") and not any(map(item.get_closest_marker, ("slow", "further"))):
-        if test in _started_matrices:
-            item.add_marker(pytest.mark.further)
-        _started_matrices.add(test)
-
-
-@pytest.hookimpl(trylast=True)  # after tests have been deselected
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Start the longest tests first. `--dist worksteal` gives each worker one contiguous share of the list."""
-    workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-    clusters, long = (
-        [item for pattern in patterns for item in items if item.path.match(pattern)]
-        for patterns in (CLUSTERS, LONGEST)
-    )
-    short, remaining = [item for item in items if item not in clusters and item not in long], len(items)
-    items.clear()
-    for worker in range(workers):
-        share = clusters[worker :: min(workers, 2)] if worker < 2 else []
-        share += long[workers - 1 - worker :: workers]
-        fill = max(0, remaining // (workers - worker) - len(share))
-        share, short = share + short[:fill], short[fill:]
-        items += share
-        remaining -= len(share)
-    items += short
 
 
 def pytest_collection_finish() -> None:

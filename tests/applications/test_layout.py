@@ -93,7 +93,7 @@ def test_a_jar_with_a_damaged_header_stays_as_it_is():
     assert repack(before + bytes(4) + after) == before + bytes(4) + after
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.skipif(not shutil.which("javac"), reason="needs a JDK")
 def test_the_readers_of_aether_find_every_file(tmp_path):
     source = """public class Read { public static void main(String[] paths) throws Exception {

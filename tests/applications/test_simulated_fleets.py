@@ -203,7 +203,7 @@ def run_random_command(scenario: Scenario, rng: random.Random, number: int) -> N
     assert outcome in {"done", "killed"}
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(
     "seed", [pytest.param(seed, marks=[pytest.mark.weekly] if seed else []) for seed in range(20)]
 )

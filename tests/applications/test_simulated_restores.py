@@ -80,7 +80,10 @@ def settle(simulation: Simulation) -> set[bytes]:
 @pytest.mark.further
 @pytest.mark.parametrize(
     "seed",
-    [*range(2), *(pytest.param(seed, marks=[pytest.mark.slow, pytest.mark.weekly]) for seed in range(2, 20))],
+    [
+        *range(2),
+        *(pytest.param(seed, marks=[pytest.mark.emulated, pytest.mark.weekly]) for seed in range(2, 20)),
+    ],
 )
 def test_a_restore_with_random_faults_finishes_or_can_be_repeated(simulation, seed):
     rng, cluster = simulation.rng, simulation.cluster

@@ -78,8 +78,8 @@ def play(simulation: Simulation) -> None:
     "seed",
     [
         *range(5),
-        *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(5, 20)),
-        *(pytest.param(seed, marks=[pytest.mark.slow, pytest.mark.weekly]) for seed in range(20, 200)),
+        *(pytest.param(seed, marks=pytest.mark.emulated) for seed in range(5, 20)),
+        *(pytest.param(seed, marks=[pytest.mark.emulated, pytest.mark.weekly]) for seed in range(20, 200)),
     ],
 )
 def test_random_scenario(simulate, seed):

@@ -80,7 +80,7 @@ def test_the_flag_deploys_a_version_that_cannot_start_beside_the_old_one(
     assert scenario.serves(NEW)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_the_copy_covers_an_instance_that_aether_unloads_after_a_rollback(scenario, simulation):
     assert scenario.run(lambda each: each.roll_back(SHOP)) == "done"
     simulation.sleep(60)
@@ -90,7 +90,7 @@ def test_the_copy_covers_an_instance_that_aether_unloads_after_a_rollback(scenar
     assert not simulation.outages[EVERY_NODE]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_the_copy_stays_until_aether_has_reset_a_misreported_instance(scenario, simulation, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(FaultyCluster, "occurs", lambda _, fault, *__: fault is Fault.WRONG_STATE)

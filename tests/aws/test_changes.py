@@ -30,7 +30,7 @@ def test_the_gate_waits_again_whenever_ecs_replaces_a_task(synthesize: Any) -> N
     assert [each.creates for each in changes if each.type == "aws_lambda_invocation"] == [True] * 6
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     "config", ['[cloud.aws]\nnat = "none"', ROOT / "apps/examples/aws-eks.toml"], ids=["fargate", "eks"]
 )
@@ -95,7 +95,7 @@ def test_retiring_nodes_are_not_protected(synthesize: Any, config: str) -> None:
     assert locks in ([], [True, True, True, False, False])
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(
     ("keys", "waits"),
     [

@@ -174,7 +174,7 @@ def test_images_are_deleted_only_on_request(build: Callable[..., Any]) -> None:
     ] == [True]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_names_with_reserved_prefixes_are_changed(build: Callable[..., Any]) -> None:
     def add(stack: Any) -> None:
         for name in ("internal-tools", "sg-tools", "amzn-tools"):

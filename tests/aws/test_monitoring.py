@@ -125,7 +125,7 @@ def test_standalone_workers_do_not_hide_a_lost_quorum(
         assert (evaluate(total["expression"], metrics) >= alarm["threshold"]) == fires
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("compute", "metric"),
     [

@@ -38,7 +38,7 @@ def role_policies(stack: Any, role: str) -> set[str]:
     }
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @each_config
 def test_public_addresses_depend_on_the_internet_gateway(config: Any, synthesize: Any) -> None:
     """AWS rejects a public load balancer or NAT gateway in a VPC without an internet gateway."""

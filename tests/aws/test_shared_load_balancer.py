@@ -69,7 +69,7 @@ def test_the_priority_and_the_paths_can_be_references(build: Any) -> None:
     assert rule["condition"][1] == {"path_pattern": {"values": "${var.paths}"}}
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize("kind", ["existing", "new"])
 @pytest.mark.parametrize(("priority", "warns"), [(30, True), (None, True), (10, False)])
 def test_two_clusters_divide_a_host_by_path(

@@ -33,7 +33,7 @@ def container_definitions(arguments: Arguments) -> list[str]:
     return [each["container_definitions"] for each in definitions.values()]
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize("arguments", REFERENCES.values(), ids=REFERENCES)
 def test_referenced_values_have_room(arguments: Arguments) -> None:
     assert all(SUPERVISOR_VARIABLE in each for each in container_definitions(arguments))
@@ -61,7 +61,7 @@ def test_a_stored_supervisor_runs_only_with_its_digest(edit: str, expected: tupl
     assert (result.returncode, result.stdout) == expected
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize("owner", ["node", "sidecar"])
 def test_tasks_pin_their_supervisor_and_start_once_they_may_read_it(owner: str) -> None:
     stack = TerraformStack(App(), "test")
@@ -85,7 +85,7 @@ def list_optional_statements(document: dict[str, Any]) -> list[str]:
     return [sid for sid in ("PullGuardDuty", "ReadSupervisor") if sid in policies]
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("settings_bytes", "policy_bytes", "kept"),
     [

@@ -156,12 +156,12 @@ def find_violations(stack: dict[str, Any]) -> list[str]:
     return found + [f"priority {priority} twice" for (_, priority), count in priorities.items() if count > 1]
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 def test_azure_accepts_all_names_and_numbers(stacks: dict[str, Any]) -> None:
     assert find_violations(stacks["azure"]) == []
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_azure_accepts_the_longest_name_and_most_nodes(synthesize: Synthesize) -> None:
     for compute in ("aks", "vm"):
         assert find_violations(synthesize(f'{LONGEST}compute = "{compute}"')["azure"]) == []

@@ -98,7 +98,7 @@ def test_private_ranges_get_an_internal_load_balancer(synthesize: Synthesize, co
         }
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("config", [AKS, VM], ids=["aks", "vm"])
 def test_an_internal_load_balancer_gets_an_address_of_an_existing_subnet(
     synthesize: Synthesize, config: str
@@ -112,7 +112,7 @@ def test_an_internal_load_balancer_gets_an_address_of_an_existing_subnet(
         assert not re.search(r"\$\$\{\$|undefined", json.dumps(stack))
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("config", [AKS, VM], ids=["aks", "vm"])
 @pytest.mark.parametrize("internal", ["application", "management"])
 def test_a_private_port_gets_an_internal_address_when_the_other_is_public(
@@ -170,7 +170,7 @@ def test_core_nodes_are_updated_one_at_a_time(synthesize: Synthesize) -> None:
         previous = {name}
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(
     "change",
     [
@@ -378,7 +378,7 @@ CHANGES = {
 
 
 @pytest.mark.parametrize(("config", "old", "new", "reason"), CHANGES.values(), ids=CHANGES)
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_destructive_changes_are_blocked(
     synthesize: Synthesize, config: str, old: str, new: str, reason: str
 ) -> None:
@@ -387,7 +387,7 @@ def test_destructive_changes_are_blocked(
     assert any(reason in each for each in rejections) if reason else not rejections, rejections
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_new_workers_serve_before_the_old_ones_are_deleted(synthesize: Synthesize) -> None:
     stacks = synthesize(f"{VM}spot = true")
     changes = review_change(synthesize(VM), stacks)["azure"].plan.resource_changes
@@ -401,7 +401,7 @@ def test_new_workers_serve_before_the_old_ones_are_deleted(synthesize: Synthesiz
     assert re.search("until curl .*:8071/serving", stacks["azure"]["locals"][script])
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_running_workers_get_new_settings_through_an_extension(synthesize: Synthesize) -> None:
     """Azure rolls out a changed extension, but not changed custom data."""
     review = review_change(synthesize(VM), synthesize(f'node.heap = "3g"\n{VM}'))["azure"]
@@ -410,7 +410,7 @@ def test_running_workers_get_new_settings_through_an_extension(synthesize: Synth
     assert "extension" in change.differences
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("config", [AKS, VM], ids=["aks", "vm"])
 def test_a_cluster_with_the_former_default_sizes_keeps_them(synthesize: Synthesize, config: str) -> None:
     former = 'vm_size = "Standard_D4s_v3"\n' + 'system_vm_size = "Standard_D2s_v3"' * (config == AKS)
@@ -449,13 +449,13 @@ def test_the_provider_uses_a_key_vault_api_that_is_not_retiring(stacks: dict[str
     assert tuple(map(int, version.split("."))) >= (4, 81)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_pools_stay_in_the_zones_of_their_volumes(synthesize: Synthesize) -> None:
     review = review_change(synthesize(AKS), synthesize(f"{AKS}availability_zones = 2"))["azure"]
     assert {each.change.actions for each in review.plan.resource_changes} == {("no-op",)}
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_aks_keeps_the_add_on_that_the_workload_still_uses(synthesize: Synthesize) -> None:
     with_secret = synthesize(f'cloud.secrets.A = "{SECRET}"\n{AKS}')
     for old, new, actions in (
@@ -483,7 +483,7 @@ def test_aks_reads_the_keys_of_the_manager_from_the_same_vault_as_other_secrets(
         load_config_text(f'{config}"{SECRET.replace("first", "second")}"')
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(("name", "roles"), [("a", 2), ("b", 3)])
 def test_the_manager_keys_can_share_a_vault_with_other_secrets(
     synthesize: Synthesize, name: str, roles: int

@@ -270,7 +270,7 @@ def test_descriptions_are_escaped_in_docstrings(every: ModuleType) -> None:
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_generated_code_passes_strict_type_checking(every: ModuleType, tmp_path: Path) -> None:
     use = tmp_path / "use.py"
     use.write_text(

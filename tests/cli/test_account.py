@@ -129,7 +129,7 @@ def problems(config: Any) -> list[str]:
     return [str(each) for each in check_account(load_preflight(section)) if each.fix]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("text", CASES)
 def test_account_problems_are_reported(text: str) -> None:
     assert [each.partition(": ")[0] for each in problems(load_config_text(text))] == CASES[text]
@@ -144,7 +144,7 @@ def describe_account(example: str, synthesize: Any) -> str:
     return "\n".join(map(str, preflight.check_account()))
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("example", "quota", "needed"),
     [
@@ -161,7 +161,7 @@ def test_quotas_count_the_manager_the_system_pool_and_the_disks(
     assert re.findall(rf"{quota}: the cluster needs at least ([\d.]+),", results) == [needed]
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("options", "server", "result"),
     [("dopt-1", "10.4.7.7", "warning"), ("dopt-1", "10.4.0.2", "ok"), ("default", "", "ok")],

@@ -155,7 +155,7 @@ def check(rules: Path, cases: Iterable[dict[str, Any]]) -> None:
     promtool("test", "rules", file)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_each_failure_fires_only_its_own_alert(rules: Path) -> None:
     cases = [
         case(
@@ -169,7 +169,7 @@ def test_each_failure_fires_only_its_own_alert(rules: Path) -> None:
     check(rules, cases)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_each_reported_cause_fires_its_alert_after_a_minute(rules: Path) -> None:
     cases = []
     for cause in CAUSES:
@@ -180,7 +180,7 @@ def test_each_reported_cause_fires_its_alert_after_a_minute(rules: Path) -> None
     check(rules, [*cases, case("an old report", stale, expect([SUPERVISOR], MINUTES + 3))])
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_a_standalone_worker_changes_no_alert_about_the_core_nodes(rules: Path) -> None:
     cases = []
     for name in ("healthy", "one responds but has not joined", "all are gone", "all supervisors hang"):
@@ -190,7 +190,7 @@ def test_a_standalone_worker_changes_no_alert_about_the_core_nodes(rules: Path) 
     check(rules, cases)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_each_failure_of_a_standalone_worker_fires_one_alert(rules: Path) -> None:
     new = {"joined": 0, "serving": 0}
     failures: dict[str, tuple[dict[str, Any], list[str]]] = {
@@ -212,7 +212,7 @@ def test_each_failure_of_a_standalone_worker_fires_one_alert(rules: Path) -> Non
     check(rules, cases)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_a_healthy_cluster_of_the_same_name_hides_no_failure(rules: Path) -> None:
     cases = []
     for label in SITE_LABELS:
@@ -224,7 +224,7 @@ def test_a_healthy_cluster_of_the_same_name_hides_no_failure(rules: Path) -> Non
     check(rules, cases)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_a_node_that_is_scraped_several_times_counts_once(rules: Path) -> None:
     nodes, alerts = SCENARIOS["one responds but has not joined"]
     samples = [
@@ -235,7 +235,7 @@ def test_a_node_that_is_scraped_several_times_counts_once(rules: Path) -> None:
     check(rules, [case("three copies", samples, expect(alerts, 2 * MINUTES))])
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_a_slow_rolling_update_is_no_risk_until_it_stops(rules: Path) -> None:
     """One node is always down, each for four minutes. The last one does not return."""
     joined = {"node-0": "1x9 0x3 1x20", "node-1": "1x13 0x3 1x20", "node-2": "1x17 0x20"}
@@ -250,7 +250,7 @@ def test_a_slow_rolling_update_is_no_risk_until_it_stops(rules: Path) -> None:
     check(rules, [case("rolling update", samples, *quiet, expect([AT_RISK], 25))])
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_saturation_has_the_threshold_and_the_delay_of_the_other_alarms(rules: Path) -> None:
     cases = []
     for percent, alerts in (

@@ -1,13 +1,9 @@
-"""`aether-infra app`, against fake nodes, and against real ones.
-
-AETHER_NODE_JAR=aether-node.jar AETHER_NODE_JAVA=/usr/lib/jvm/…/bin/java pytest tests/cli/test_app.py
-"""
+"""`aether-infra app`, against fake nodes. `test_real_clusters.py` and `test_real_jars.py` run it against real ones."""
 
 from __future__ import annotations
 
 import io
 import json
-import os
 import random
 import zipfile
 from collections.abc import Callable, Iterator
@@ -22,16 +18,13 @@ from attrs import frozen
 from demo_types import rename_response
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from real_nodes import RealNodes
 
 from aether_infra.applications import handover, responses, rollout, session
 from aether_infra.applications.desired import Entry, Record, Version
 from aether_infra.applications.jars import Resource, parse_manifest, read_slice
 from aether_infra.cli.main import run
-from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.remote.management_api import ApiError, ManagementApi
 
-JAR = os.environ.get("AETHER_NODE_JAR", "")
 DEMO = Path(__file__).parents[2] / "applications/demo"
 KEYS = {"admin-key": "ADMIN", "client-key": "VIEWER"}
 
@@ -41,39 +34,16 @@ class Nodes:
     """A cluster on localhost."""
 
     url: str
-    application_url: str
-    fake: application_api.Cluster | None = None
+    fake: application_api.Cluster
 
     def greet(self) -> str:
-        return str(ManagementApi(self.application_url, "client-key").fetch("/hello/you")["message"])
-
-
-@pytest.fixture(scope="module")
-def real_nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RealNodes | None]:
-    if not JAR:
-        yield None
-        return
-    cluster = AetherCluster(name="apps", settings={"slice": {"repositories": ["builtin"]}})
-    keys = ";".join(f"{key}:{role.lower()}:service:{role}" for key, role in KEYS.items())
-    nodes = RealNodes(cluster, JAR, tmp_path_factory.mktemp("nodes"), api_keys=keys)
-    try:
-        nodes.start_core_nodes()
-        yield nodes
-    finally:
-        nodes.close()
+        return str(ManagementApi(self.url, "client-key").fetch("/hello/you")["message"])
 
 
 @pytest.fixture
-def nodes(real_nodes: RealNodes | None, monkeypatch: pytest.MonkeyPatch) -> Iterator[Nodes]:
+def nodes(monkeypatch: pytest.MonkeyPatch) -> Iterator[Nodes]:
     """A cluster without applications."""
     monkeypatch.setenv("AETHER_API_KEY", "admin-key")
-    if real_nodes:
-        port = real_nodes.management_port(1)
-        found = Nodes(f"http://127.0.0.1:{port}", f"http://127.0.0.1:{port + 2}")
-        monkeypatch.setenv("AETHER_URL", found.url)
-        yield found
-        run(["app", "delete", "com.example:demo", "--yes"])
-        return
     monkeypatch.setattr(session, "POLL_SECONDS", 0.01)
     monkeypatch.setattr(rollout, "SETTLE_SECONDS", 1)
     for name in ("EVERYWHERE_SECONDS", "RETURN_SECONDS", "PUBLISH_SECONDS"):
@@ -81,7 +51,7 @@ def nodes(real_nodes: RealNodes | None, monkeypatch: pytest.MonkeyPatch) -> Iter
     fake = application_api.Cluster(KEYS, storage="ok")
     with application_api.serve(fake) as url:
         monkeypatch.setenv("AETHER_URL", url)
-        yield Nodes(url, url, fake)
+        yield Nodes(url, fake)
 
 
 @pytest.fixture
@@ -189,7 +159,6 @@ def test_deployment_needs_an_admin_key(build: Callable[..., list[str]], monkeypa
         assert not key or key not in output
 
 
-@pytest.mark.skipif(bool(JAR), reason="real instances hang only occasionally")
 def test_version_with_a_stuck_instance_keeps_serving(nodes, build, capsys):
     nodes.fake.hang = True
     assert run(["app", "deploy", *build()]) == 0
@@ -199,11 +168,9 @@ def test_version_with_a_stuck_instance_keeps_serving(nodes, build, capsys):
     assert "Stopping" not in output
 
 
-@pytest.mark.skipif(bool(JAR), reason="the real nodes have a leader")
 def test_deployment_needs_a_leader(
     nodes: Nodes, build: Callable[..., list[str]], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert nodes.fake
     nodes.fake.leader = "none"
     assert run(["app", "deploy", *build()]) == 1
     assert "the cluster has no leader" in capsys.readouterr().err
@@ -236,7 +203,7 @@ def test_invalid_files_exit_with_2(
 
 @pytest.fixture
 def fake(nodes: Nodes) -> application_api.Cluster:
-    return nodes.fake or pytest.skip("it inspects the fake")
+    return nodes.fake
 
 
 def repack(path: str, changes: dict[str, bytes | str]) -> str:
@@ -444,7 +411,7 @@ def test_lock_blocks_until_it_expires(fake, build, capsys):
     assert not [key for key in fake.config if ".lock." in key]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_deployment_opens_another_tunnel_if_its_node_dies(deployed, build, monkeypatch, capsys):
     deployed.create("kubernetes")
     send, lost = ManagementApi.send, []

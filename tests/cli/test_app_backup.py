@@ -211,7 +211,10 @@ def read_contents(cluster: Cluster) -> set[bytes]:
     "seed",
     [
         *range(len(FORMS)),
-        *(pytest.param(seed, marks=[pytest.mark.slow, pytest.mark.weekly]) for seed in range(len(FORMS), 44)),
+        *(
+            pytest.param(seed, marks=[pytest.mark.emulated, pytest.mark.weekly])
+            for seed in range(len(FORMS), 44)
+        ),
     ],
 )
 def test_every_form_of_application_survives_a_round_trip(old, new, monkeypatch, seed):

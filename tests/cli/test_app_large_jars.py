@@ -230,7 +230,7 @@ def test_a_heap_that_is_nearly_full_takes_no_large_jar(cluster, capsys):
     assert cluster.release("1.0.0", 7) == 0
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_a_download_that_receives_data_outlasts_the_timeout_of_other_requests(monkeypatch):
     class SlowTunnel(BaseHTTPRequestHandler):
         def do_GET(self):

@@ -323,7 +323,7 @@ def test_doctor_checks_the_cli_behind_a_token_plugin(
     assert f"warning  {cli}: " in capsys.readouterr().out
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_synth_keeps_stacks_of_other_clouds(capsys: pytest.CaptureFixture[str]) -> None:
     Path("aether.toml").write_text('[cloud]\nprovider = "aws"\n[cloud.aws]\n[cloud.digitalocean]\n', "utf-8")
     other = Path("out/stacks/digitalocean/cdk.tf.json")
@@ -335,7 +335,7 @@ def test_synth_keeps_stacks_of_other_clouds(capsys: pytest.CaptureFixture[str]) 
     assert other.exists()
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_diff_of_one_cloud_leaves_out_the_other_stacks_of_a_directory(
     capsys: pytest.CaptureFixture[str],
 ) -> None:

@@ -224,7 +224,7 @@ def test_an_empty_state_is_blocked_if_the_cluster_exists(project: Deployment) ->
     "number",
     [
         signal.SIGTERM,
-        *(pytest.param(each, marks=pytest.mark.slow) for each in (signal.SIGINT, signal.SIGHUP)),
+        *(pytest.param(each, marks=pytest.mark.emulated) for each in (signal.SIGINT, signal.SIGHUP)),
     ],
 )
 def test_a_signal_lets_terraform_save_its_state_and_stops_the_deployment(

@@ -72,7 +72,7 @@ def test_clients_connect_to_what_is_deployed(table: str, arrows: list[str], *, i
     assert ("0.0.0.0/0" in text) == is_public
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_the_svg_embeds_icons_and_supports_dark_mode() -> None:
     pytest.importorskip("diagrams")
     svg = render(draw(load_config_text("[cloud.aws]\n").section("aws")))

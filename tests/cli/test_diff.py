@@ -186,7 +186,7 @@ def test_the_commands_for_simultaneous_restarts_update_one_node_each() -> None:
 
 
 @pytest.mark.parametrize("example", ["azure", "gcp"])
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_new_tag_replaces_no_node(example: str) -> None:
     text = (EXAMPLES / f"{example}.toml").read_text("utf-8")
     old, new = (synthesized_stacks(each) for each in (text, f'{text}\n[cloud.tags]\nteam = "shop"\n'))

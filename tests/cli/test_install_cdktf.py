@@ -114,7 +114,7 @@ def test_the_projects_npm_settings_apply_and_are_not_kept(
     assert not list(launcher.parents[1].rglob(".npmrc"))
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_the_real_cdktf_runs_without_a_writable_home(tmp_path: Path) -> None:
     launcher = tmp_path / "cdktf"
     write_launcher(launcher, node=Path(shutil.which(find_node())), script=ROOT / SCRIPT)

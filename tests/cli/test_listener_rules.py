@@ -40,7 +40,7 @@ HARMLESS = {
 REGEX = {"Field": "path-pattern", "PathPatternConfig": {"RegexValues": ["^/.*$"]}}
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("answers", "code", "message"),
     [

@@ -179,7 +179,7 @@ def test_warnings_include_why_a_node_stopped(line: str) -> None:
     assert selection.accepts(LogEntry(NOW, "node-1", line))
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("previous", "expected"),
     [("old", ["old", "new"]), ("new", ["new"]), (None, ["WARN", "new"])],
@@ -207,7 +207,7 @@ def test_logs_include_a_pods_previous_container(
     assert {"aether-node-1", "--container=node", "--previous"} <= {*call["arguments"]}
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("driver", "options", "destination"),
     [

@@ -62,7 +62,7 @@ def test_failure_to_write_is_one_message(
         ("aether-infra synth --cloud az", "azure"),
     ],
 )
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_shell_completion(words: str, expected: str) -> None:
     variables = {
         "_AETHER_INFRA_COMPLETE": "bash_complete",
@@ -104,7 +104,7 @@ def test_the_bash_script_completes(prelude: str, tmp_path: Path, capsys: pytest.
     assert (result.stdout, result.stderr) == ("bash_complete 1\n", "")
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("command", ["synth", "doctor"])
 def test_commands_work_without_a_home_directory(command: str, tmp_path: Path) -> None:
     """A container often runs as a user that has no entry in /etc/passwd."""
@@ -143,7 +143,7 @@ def test_serve_accepts_utf_16_outputs_and_a_journal_url(
 
 
 @pytest.mark.parametrize("line", ["synth", "export", "diff aether.toml"])
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_a_full_disk_is_one_message(
     line: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -158,7 +158,7 @@ def test_a_full_disk_is_one_message(
     assert {path.name for path in tmp_path.rglob("*") if path.is_file()} - {LOCK} == {"aether.toml"}
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_a_pipe_on_windows_gets_utf_8() -> None:
     result = subprocess.run(
         [sys.executable, "-m", "aether_infra.cli", "validate", "--show", "-"],
@@ -172,7 +172,7 @@ def test_a_pipe_on_windows_gets_utf_8() -> None:
 
 
 @pytest.mark.parametrize("name", ["synth", "doctor"])
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_missing_node_js_is_reported(name: str, tmp_path: Path) -> None:
     (tmp_path / "aether.toml").write_text("[cloud.kubernetes]", "utf-8")
     command, variables = [sys.executable, "-m", "aether_infra.cli", name], os.environ | {"JSII_NODE": "none"}

@@ -192,7 +192,7 @@ def test_the_stack_of_a_configuration_is_found_by_its_outputs(
     assert run(["status", "--stack", "aws"]) == 0
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("response", "message"),
     [

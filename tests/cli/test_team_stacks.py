@@ -18,7 +18,7 @@ from aether_infra.cli.main import run
 from aether_infra.cli.target import Target
 from aether_infra.remote.restarts import DONE
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.emulated
 
 CLASSES = {
     "aws": ("aws", "FargateCluster"),

@@ -21,7 +21,7 @@ from aether_infra.remote.executables import is_listening
     "number",
     [
         signal.SIGTERM,
-        *(pytest.param(each, marks=pytest.mark.slow) for each in (signal.SIGINT, signal.SIGHUP)),
+        *(pytest.param(each, marks=pytest.mark.emulated) for each in (signal.SIGINT, signal.SIGHUP)),
     ],
 )
 def test_a_tunnel_reconnects_to_another_node_until_a_signal_closes_it(

@@ -22,7 +22,10 @@ RUN_NODES = {"FargateCluster", "Ec2Cluster", "VmCluster", "AetherWorkload"}
 FAST = {"FargateCluster", "AetherWorkload"}
 every_class = pytest.mark.parametrize(
     ("cloud", "class_name"),
-    [pytest.param(cloud, name, marks=() if name in FAST else pytest.mark.slow) for cloud, name in CLASSES],
+    [
+        pytest.param(cloud, name, marks=() if name in FAST else pytest.mark.emulated)
+        for cloud, name in CLASSES
+    ],
 )
 
 

@@ -191,10 +191,18 @@ def test_oracle_s_subnets_need_known_roles() -> None:
             "authorized_cidrs must have at most 100",
         ),
         pytest.param(
-            "gcp", "VmCluster", {"allowed_cidrs": list_ranges(5001)}, "allows 5000", marks=pytest.mark.slow
+            "gcp",
+            "VmCluster",
+            {"allowed_cidrs": list_ranges(5001)},
+            "allows 5000",
+            marks=pytest.mark.emulated,
         ),
         pytest.param(
-            "azure", "VmCluster", {"allowed_cidrs": list_ranges(6001)}, "allows 6000", marks=pytest.mark.slow
+            "azure",
+            "VmCluster",
+            {"allowed_cidrs": list_ranges(6001)},
+            "allows 6000",
+            marks=pytest.mark.emulated,
         ),
         (
             "digitalocean",

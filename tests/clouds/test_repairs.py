@@ -44,13 +44,13 @@ def assert_all_nodes_get_them(stacks: dict[str, Any]) -> None:
     assert stacks[max(stacks)]["output"][SUMMARY_OUTPUT]["value"][REPAIRS] == HAS_REPAIRS
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("path", EXAMPLES, ids=lambda path: path.stem)
 def test_every_example_gets_them(synthesize: Any, path: Path) -> None:
     assert_all_nodes_get_them(synthesize(path.read_text("utf-8")))
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("path", weekly_except(LIMITED, EXAMPLES))
 def test_they_fit_beside_workers_the_proxy_and_a_database(synthesize: Any, path: Path) -> None:
     tables = tomllib.loads(with_workers(path))
@@ -79,7 +79,7 @@ def test_the_review_warns_once_that_droplets_have_no_room(synthesize: Any) -> No
         assert (OMITTED_REPAIRS in str(findings)) == warns
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("arguments", "stored_in", "remedy"),
     [

@@ -44,13 +44,13 @@ def find_reused_names(document: dict[str, Any]) -> Iterator[str]:
             yield address
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("example", sorted(ROOT.glob("apps/examples/*.toml")), ids=lambda path: path.stem)
 def test_no_resource_is_created_first_under_a_name_that_a_revert_reuses(example: Path) -> None:
     assert [each for stack in synthesized_stacks(example).values() for each in find_reused_names(stack)] == []
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(
     "example", ["aws-production", "azure-production", "gcp-production", "oracle-production"]
 )

@@ -11,7 +11,7 @@ import pytest
 
 from aether_infra.cluster.markers import REPAIRS_VARIABLE
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.emulated
 
 AWS_SECRET = "arn:aws:secretsmanager:eu-west-1:123456789012:secret"  # noqa: S105 - only a reference
 STORES = {

@@ -16,7 +16,7 @@ from team_stacks import CLASSES, TeamStack, list_blocks, load
 FAST = {("aws", "FargateCluster"), ("oracle", "VmCluster"), ("kubernetes", "AetherWorkload")}
 every_class = pytest.mark.parametrize(
     ("cloud", "class_name"),
-    [pytest.param(*each, marks=() if each in FAST else pytest.mark.slow) for each in CLASSES],
+    [pytest.param(*each, marks=() if each in FAST else pytest.mark.emulated) for each in CLASSES],
 )
 
 
@@ -45,7 +45,9 @@ def add_two_clusters(stack: TeamStack, *, public: bool, protect: bool) -> None:
 
 @pytest.mark.further
 @every_class
-@pytest.mark.parametrize("public", [False, pytest.param(True, marks=[pytest.mark.slow, pytest.mark.weekly])])
+@pytest.mark.parametrize(
+    "public", [False, pytest.param(True, marks=[pytest.mark.emulated, pytest.mark.weekly])]
+)
 def test_one_of_two_clusters_can_be_unprotected(cloud: str, class_name: str, *, public: bool) -> None:
     old, new = (
         synthesize(cloud, class_name, partial(add_two_clusters, public=public, protect=protect))
@@ -103,7 +105,7 @@ def test_repeating_allow_to_and_grant_changes_nothing(cloud: str, class_name: st
     assert cloud == "kubernetes" or "test_second.test_second.id" in json.dumps(once)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("cloud", ["azure", "digitalocean", "gcp", "oracle"])
 def test_reordering_allow_to_and_grant_changes_nothing(cloud: str) -> None:
     old, new = (synthesize(cloud, "VmCluster", partial(call, select=each)) for each in (list, reversed))

@@ -58,7 +58,7 @@ def assert_only_workers_are_standalone(stacks: dict[str, Any]) -> None:
     assert roles == {True, False}
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("name", COMPUTE_TYPES)
 def test_one_line_gives_the_agent_to_the_workers_and_to_no_core_node(synthesize: Any, name: str) -> None:
     text = example(name, STANDALONE)
@@ -68,7 +68,7 @@ def test_one_line_gives_the_agent_to_the_workers_and_to_no_core_node(synthesize:
     assert_only_workers_are_standalone(synthesize(text))
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("name", LARGE)
 def test_workers_share_no_stored_or_frozen_supervisor(synthesize: Any, name: str) -> None:
     random = Random(1)  # noqa: S311 - test data
@@ -108,7 +108,7 @@ def test_no_service_sends_management_requests_to_a_worker(synthesize: Any) -> No
     assert {named.get(each) if isinstance(each, str) else each for each in targets} == {8070, None}
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_a_worker_in_our_node_pool_gets_its_own_vm_and_time_to_warm_up(synthesize: Any) -> None:
     stacks = synthesize(example("gcp", STANDALONE))
     pod = find_block(stacks, "kubernetes_deployment_v1")["spec"]["template"]["spec"]
@@ -118,7 +118,7 @@ def test_a_worker_in_our_node_pool_gets_its_own_vm_and_time_to_warm_up(synthesiz
     assert behavior["scale_up"]["stabilization_window_seconds"] == 60
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(
     ("name", "rules"), [("aws", "aws_vpc_security_group_egress"), ("kubernetes", "kubernetes_network_policy")]
 )
@@ -128,7 +128,7 @@ def test_the_manager_reaches_the_health_port(synthesize: Any, name: str, rules: 
     assert any("8071" in str(blocks[each]) for each in blocks if re.match(rf"{rules}.*manager", each))
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_no_cloud_replaces_a_worker_whose_management_api_is_busy(synthesize: Any) -> None:
     template = find_block(
         synthesize(example("gcp-vm", STANDALONE)), "google_compute_instance_template.nodes_w"
@@ -138,7 +138,7 @@ def test_no_cloud_replaces_a_worker_whose_management_api_is_busy(synthesize: Any
     assert "8071" in scale_set["extension"][0]["settings"]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(("nodes", "step"), [(3, 2), (7, 3)])
 def test_azure_watches_the_core_nodes_with_at_most_ten_rules(synthesize: Any, nodes: int, step: int) -> None:
     text = example("azure-vm", STANDALONE).replace("\nnodes = 3", f"\nnodes = {nodes}")
@@ -152,7 +152,7 @@ def test_azure_watches_the_core_nodes_with_at_most_ten_rules(synthesize: Any, no
     assert profile["capacity"]["minimum"] == 0
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_oracle_removes_a_worker_only_if_every_node_is_idle(synthesize: Any) -> None:
     [policy] = find_block(synthesize(example("oracle-vm", STANDALONE)), "oci_autoscaling")["policies"]
     grow, shrink = (each["metric"]["query"] for each in policy["rules"])
@@ -160,7 +160,7 @@ def test_oracle_removes_a_worker_only_if_every_node_is_idle(synthesize: Any) -> 
     assert re.search(r"node-\*.*max\(\) < 30$", shrink)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_a_new_oracle_autoscaler_starts_from_the_current_size(synthesize: Any) -> None:
     autoscaler = find_block(synthesize(example("oracle-vm", STANDALONE)), "oci_autoscaling")
     [policy] = autoscaler["policies"]
@@ -171,7 +171,7 @@ def test_a_new_oracle_autoscaler_starts_from_the_current_size(synthesize: Any) -
     assert [each["action"]["value"] for each in policy["rules"]] == [2, -1]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_ec2_waits_for_a_new_worker_and_replaces_none_that_leaves_the_load_balancer(synthesize: Any) -> None:
     stacks = synthesize(example("aws-ec2", STANDALONE))
     group = find_block(stacks, "aws_autoscaling_group")

@@ -59,7 +59,7 @@ def most_workers(stacks: dict[str, Any]) -> int:
     return max(sizes)
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @every_compute_type
 @pytest.mark.parametrize(("keys", "workers"), [("", 0), ("max_nodes = 10", 7)], ids=["default", "requested"])
 def test_workers_run_only_on_request_and_with_one_warning(
@@ -131,7 +131,7 @@ def test_a_node_waits_longer_than_the_load_balancer(text: str, expected: str | N
     assert tomllib.loads(cluster.settings_file)["app-http"].get("forward_timeout") == expected
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     "path",
     ["aws.FargateCluster", "azure.VmCluster", "digitalocean.DoksCluster", "digitalocean.VmCluster", "gcp.GkeCluster",

@@ -27,7 +27,7 @@ WITHOUT_PEERS = """
 """
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(
     ("scripts", "errors", "ending", "cause"),
     [

@@ -26,7 +26,7 @@ SCRIPTS = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("script", SCRIPTS.values(), ids=SCRIPTS)
 def test_shellcheck_has_no_complaints(script: str) -> None:
     result = subprocess.run(

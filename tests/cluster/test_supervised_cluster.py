@@ -9,7 +9,7 @@ from supervised_cluster import CORE, Node, SupervisedCluster
 
 from aether_infra.applications.repository import checksum
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.emulated
 JAR = "g/web/1/web-1.jar"
 DESIRED = "aether-infra.desired"
 

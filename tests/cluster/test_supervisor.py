@@ -32,7 +32,7 @@ def leaves(value, path=()):
         yield [*path, value if isinstance(value, str) else json.dumps(value)]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @given(document=DOCUMENTS, indent=st.sampled_from([None, 1, "\t\r"]), ascii_only=st.booleans())
 @settings(max_examples=40)
 def test_json_reader_agrees_with_python(shell, document, indent, ascii_only):

@@ -36,8 +36,8 @@ def run_sequences(class_: Any, seeds: range) -> None:
     "seeds",
     [
         range(100),
-        pytest.param(range(100, 500), marks=pytest.mark.slow),
-        pytest.param(range(500, 2000), marks=[pytest.mark.slow, pytest.mark.weekly]),
+        pytest.param(range(100, 500), marks=pytest.mark.emulated),
+        pytest.param(range(500, 2000), marks=[pytest.mark.emulated, pytest.mark.weekly]),
     ],
     ids=str,
 )

@@ -16,7 +16,7 @@ from deployed_cluster import CASES, LABELS, READY, TASKS, Deployment, deployed, 
 
 from aether_infra.cli.main import run
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.emulated
 NEEDS = tomllib.loads(Path(__file__).with_name("command-needs.toml").read_text("utf-8"))
 DONE = "aether-infra: done"
 JOURNAL = json.dumps({"__REALTIME_TIMESTAMP": int(datetime.now(UTC).timestamp() * 1e6), "MESSAGE": "started"})

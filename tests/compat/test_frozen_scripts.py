@@ -54,7 +54,7 @@ print(json.dumps(scripts))
 PRINT_RELEASED_SCRIPTS = {"0.10.0": PRINT_0_10, "0.11.0": PRINT_0_11}
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize("seed", range(10))
 def test_any_text_is_unpacked_unchanged(seed: int) -> None:
     random = Random(seed)  # noqa: S311 - test data
@@ -76,7 +76,7 @@ def test_the_deployed_script_writes_the_files(tmp_path: Path) -> None:
     assert (tmp_path / "a.sh").read_text("utf-8") == "echo a\n"
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("version", PRINT_RELEASED_SCRIPTS)
 def test_the_scripts_are_those_of_the_release(version: str, tmp_path: Path) -> None:
     if not has_release(version):

@@ -43,7 +43,7 @@ def runtime(synthesize: Any) -> dict[str, Any]:
     return stack["output"]["runtime"]["value"]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("version", [*EARLIER, "0.10.0"])
 def test_a_released_manager_replaces_no_worker(version: str, runtime: dict[str, Any], tmp_path: Path) -> None:
     if not has_release(version):

@@ -64,7 +64,7 @@ def list_azure_priorities(class_name: str, own: Iterable[int] = ()) -> list[int]
     return [each["priority"] for each in resources(render_app(app)["shop"], "network_security_rule")]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("class_name", ["AksCluster", "VmCluster"])
 def test_other_priorities_on_azure_are_left_to_the_team(class_name: str) -> None:
     unreserved = set(list_azure_priorities(class_name)) - set(RESERVED["azure_priorities"])
@@ -72,7 +72,7 @@ def test_other_priorities_on_azure_are_left_to_the_team(class_name: str) -> None
     assert len(set(priorities)) == len(priorities)
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize("config", configs_of("kubernetes"), ids=lambda path: path.stem)
 def test_names_on_kubernetes(config: Path, synthesize: Any) -> None:
     for type_, resource in list_resources(synthesize(config)):
@@ -85,7 +85,7 @@ def test_names_on_kubernetes(config: Path, synthesize: Any) -> None:
             assert_reserved("volumes", [each["name"] for each in pod["volume"]])
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(("cloud", "class_name"), CLASSES)
 def test_names_in_a_teams_stack(cloud: str, class_name: str) -> None:
     stack = render(cloud, class_name, provider_alias)["shop"]

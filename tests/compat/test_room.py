@@ -32,7 +32,7 @@ from aether_infra.cluster.supervisor import render_supervisor
 from aether_infra.synth import render_stacks
 from aether_infra.terraform.user_data import SOURCE_BYTES_PER_SECRET, compressed_size, store_in_secrets
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.emulated
 SECTIONS = {
     "azure": 'subscription_id = "3f2504e0-4f89-41d3-9a0c-0305e82c3301"',
     "gcp": 'project = "shop-123456"',
@@ -183,14 +183,14 @@ def measure(evaluate: Any) -> Any:
     return measure_carriers
 
 
-@pytest.mark.terraform
+@pytest.mark.emulated
 @pytest.mark.parametrize("room", ROOMS, ids=lambda room: room.name)
 def test_literal_values_fit(room: Room, measure: Any) -> None:
     size = measure(room, render_literal(room.cloud, room.compute, room.literal)[room.cloud])
     assert room.limit - size >= SPARE_BYTES[room.name]["literal"]
 
 
-@pytest.mark.terraform
+@pytest.mark.emulated
 @pytest.mark.parametrize("room", ROOMS, ids=lambda room: room.name)
 def test_a_referenced_value_fits(room: Room, measure: Any) -> None:
     size = measure(room, render_referenced(room), "".join(incompressible(room.referenced)))
@@ -211,7 +211,7 @@ def list_choices(stack: dict[str, Any]) -> list[str]:
     ]
 
 
-@pytest.mark.terraform
+@pytest.mark.emulated
 @pytest.mark.parametrize("room", WITHOUT_STORE, ids=lambda room: room.name)
 def test_without_a_store_terraform_chooses_the_scripts_that_fit(room: Room, evaluate: Any) -> None:
     arn = "arn:aws:ssm:eu-west-1:123456789012:parameter/{:052}"
@@ -225,7 +225,7 @@ def test_without_a_store_terraform_chooses_the_scripts_that_fit(room: Room, eval
         assert max(map(len, carriers)) <= room.limit
 
 
-@pytest.mark.terraform
+@pytest.mark.emulated
 @pytest.mark.parametrize("room", WITHOUT_STORE, ids=lambda room: room.name)
 def test_settings_that_fitted_in_0_11_keep_its_features(room: Room, evaluate: Any) -> None:
     """They get neither the scripts of 0.10.0, nor a store that the cluster did not need."""
@@ -251,7 +251,7 @@ def grown_supervisor(monkeypatch: pytest.MonkeyPatch) -> None:
     )
 
 
-@pytest.mark.terraform
+@pytest.mark.emulated
 @pytest.mark.usefixtures("grown_supervisor")
 @pytest.mark.parametrize(
     "room",
@@ -268,7 +268,7 @@ def test_the_supervisor_has_room_to_grow(room: Room, evaluate: Any, measure: Any
         assert evaluate(choices, stack) == [True]
 
 
-@pytest.mark.terraform
+@pytest.mark.emulated
 @pytest.mark.parametrize(("secrets", "repairs"), [(1, False), (2, False), (2, True), (3, True)])
 def test_the_parts_of_a_supervisor_fit_in_secrets(
     secrets: int, evaluate: Any, monkeypatch: pytest.MonkeyPatch, *, repairs: bool
@@ -290,7 +290,7 @@ def test_the_parts_of_a_supervisor_fit_in_secrets(
     assert gzip.decompress(b"".join(map(b64decode, parts))).decode() == supervisor_source(cluster)
 
 
-@pytest.mark.terraform
+@pytest.mark.emulated
 def test_an_ec2_instance_joins_the_documents_with_its_programs(evaluate: Any, tmp_path: Any) -> None:
     stack = render_literal("aws", "ec2", 0, WITH_PROXY)["aws"]
     documents = stack["resource"]["aws_ssm_document"]

@@ -37,7 +37,7 @@ def list_new_defaults(name: str) -> list[str]:
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("name", COMPUTE_TYPES)
 def test_an_upgrade_reports_only_what_differs(name: str, synthesize: Any) -> None:
     """Up to 0.6.0, the settings were in the user data on EC2, and that of Droplets was not compressed."""
@@ -49,7 +49,7 @@ def test_an_upgrade_reports_only_what_differs(name: str, synthesize: Any) -> Non
         assert [each for each in edits if each in expected or not each.startswith("JVM option")] == expected
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("name", ["aws-ec2", "gcp-vm", "kubernetes"])
 def test_a_change_that_comes_with_an_upgrade_is_named(name: str, synthesize: Any) -> None:
     released = read_releases()["0.7.0"][name]
@@ -60,7 +60,7 @@ def test_a_change_that_comes_with_an_upgrade_is_named(name: str, synthesize: Any
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_a_secret_that_a_vm_reads_is_compared_by_its_reference(synthesize: Any) -> None:
     def stacks(secrets: str) -> dict[str, Any]:
         found: dict[str, Any] = synthesize(f'cloud.aws.compute = "ec2"\ncloud.secrets = {{ {secrets} }}')

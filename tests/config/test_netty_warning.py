@@ -30,7 +30,7 @@ def test_only_the_examples_with_a_public_tcp_load_balancer_warn() -> None:
     assert sorted(warned) == ["azure", "azure-vm", "kubernetes", "oracle"]
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("image", "service_type", "cidr", "warns"),
     [
@@ -51,7 +51,7 @@ def test_a_file_and_a_construct_warn_alike(image, service_type, cidr, warns):
     assert mentions_netty(config.warnings) == mentions_netty(annotations(workload)) == warns
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(
     ("cloud", "class_name"), [each for each in CLASSES if each[0] in {"azure", "oracle"}]
 )

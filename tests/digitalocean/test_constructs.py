@@ -15,7 +15,7 @@ from aether_infra.digitalocean import DoksCluster, Domain, ExistingNetwork, Netw
 IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("cluster", [DoksCluster, VmCluster])
 def test_arguments_can_be_unknown_until_apply(cluster: Any, tmp_path: Path) -> None:
     app = App(outdir=str(tmp_path))

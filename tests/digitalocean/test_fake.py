@@ -30,7 +30,7 @@ def digitalocean(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         yield url
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("path", "body", "message"),
     [

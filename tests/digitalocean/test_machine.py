@@ -144,7 +144,7 @@ def test_another_process_reads_the_saved_entries_and_changes_no_file(droplets: l
         assert {path: path.read_bytes() for path in before} == before
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize("content", [b"", b'{"node-1": [', bytes(64)], ids=["empty", "cut", "zeros"])
 def test_the_first_droplet_generates_no_new_keys_if_its_file_is_damaged(
     droplets: list[Droplet], content: bytes
@@ -209,7 +209,7 @@ RESPONSES = {
 RESPONSES["outside"].close()  # Otherwise, Python 3.14 warns when it exits.
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("tags", "nodes", "waits"),
     [

@@ -27,12 +27,12 @@ def find_violations(stack: dict[str, Any]) -> list[str]:
     return [each for each in problems(stack, SCHEMA) if not each.startswith(UNRECORDED)]
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 def test_configurations_match_the_schema(stacks: dict[str, Any]) -> None:
     assert find_violations(stacks["digitalocean"]) == []
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("scenario", SCENARIOS)
 @pytest.mark.parametrize("class_name", ["DoksCluster", "VmCluster"])
 def test_composition_scenarios_match_the_schema(class_name: str, scenario: Scenario) -> None:

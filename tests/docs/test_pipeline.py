@@ -74,7 +74,7 @@ def test_the_planning_role_can_neither_read_the_keys_nor_change_anything() -> No
     assert all(action.partition(":")[2].startswith(("Describe", "Get", "List")) for action in allowed)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("role", ["plan", "deploy"])
 def test_iam_accepts_the_policy(role: str) -> None:
     statements = read_policy(role)
@@ -92,7 +92,7 @@ def test_the_deploy_role_allows_what_a_service_calls_on_its_behalf(call: str) ->
     assert find_denied("deploy", [call, *ON_BEHALF[call]]) == set()
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("role", ["plan", "deploy"])
 def test_the_role_allows_the_dependent_actions_of_its_actions(role: str) -> None:
     allowed = {each for statement in read_policy(role) for each in statement["Action"]}

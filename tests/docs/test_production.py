@@ -37,7 +37,7 @@ def test_the_final_file_has_the_tested_database_settings_and_no_warning() -> Non
     assert [each for each in warnings if "placeholder" not in each.message] == []
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_the_second_deployment_is_a_rolling_update(capsys: pytest.CaptureFixture[str]) -> None:
     Path("first.toml").write_text(tomli_w.dumps(FIRST), "utf-8")
     Path("final.toml").write_text(tomli_w.dumps(FINAL), "utf-8")

@@ -67,7 +67,7 @@ def check_column(column: str, compute: str, default: Stacks, preview: Stacks, *,
     assert warns
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("name", COMPUTE_TYPES)
 def test_the_column_for_terraform(name: str) -> None:
     text = Example(name).to_toml(PREVIEW)
@@ -90,7 +90,7 @@ def build_own_stack(cloud: str, class_name: str, image: str) -> tuple[Stacks, bo
     return [json.loads(Testing.synth(stack))], warns
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(("cloud", "class_name"), CLASSES)
 def test_the_column_for_own_stacks(cloud: str, class_name: str) -> None:
     default, _ = build_own_stack(cloud, class_name, IMAGE)

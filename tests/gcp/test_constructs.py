@@ -15,7 +15,7 @@ from aether_infra.gcp import Domain, ExistingNetwork, GkeCluster, LoadBalancer, 
 IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("existing", [False, True])
 @pytest.mark.parametrize("cluster", [GkeCluster, VmCluster])
 def test_arguments_can_be_unknown_until_apply(

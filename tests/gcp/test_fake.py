@@ -21,7 +21,7 @@ def google(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         yield url
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_the_fake_rejects_what_google_rejects(google: str) -> None:
     def send(method: str, path: str, **body: Any) -> str:
         return httpx.request(method, f"{google}/compute/v1/projects/shop/{path}", json=body, timeout=60).text

@@ -155,7 +155,7 @@ def protected(stacks: dict[str, Any]) -> set[str]:
     return set(stacks["gcp"]["resource"]["terraform_data"]["protected"]["for_each"])
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(
     ("old", "new", "is_blocked"),
     [
@@ -243,7 +243,7 @@ def test_api_keys_are_not_in_the_state_or_in_vm_metadata(synthesize: Synthesize)
     assert without_names.count("uuid()") == json.dumps([versions, stack["locals"]]).count("uuid()")
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("cidrs", "private"), [("[]", True), ('["10.0.0.0/8"]', True), ('["198.51.100.0/24"]', False)]
 )

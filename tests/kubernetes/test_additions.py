@@ -91,7 +91,7 @@ def avoid(rules: Any) -> dict[str, Any]:
     return {"affinity": {"pod_anti_affinity": rules}}
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("pod", "required", "risks"),
     [
@@ -219,7 +219,7 @@ def list_warnings(construct: Any) -> str:
     return "\n".join(each.data for each in construct.node.metadata if each.type == "@cdktf/warn")
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize("empty", [{}, [], [{}]])
 def test_an_empty_security_context_keeps_what_a_pod_needs_to_start(empty: Any) -> None:
     workload = create(pod={"security_context": empty})

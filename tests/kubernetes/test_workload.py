@@ -217,7 +217,7 @@ def test_the_load_balancer_admits_only_the_allowed_cidrs() -> None:
     assert (service["type"], service["load_balancer_source_ranges"]) == ("LoadBalancer", ["10.0.0.0/8"])
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("arguments", "minimum", "maximum"),
     [

@@ -341,7 +341,7 @@ def test_converges_after_the_last_failure(seed: int, tmp_path: Path) -> None:
     run_scenario(seed, tmp_path)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.timeout(7200)
 @pytest.mark.parametrize(
     "first", [0, *(pytest.param(first, marks=pytest.mark.weekly) for first in range(100, 1000, 100))]
@@ -357,7 +357,7 @@ def api(request: pytest.FixtureRequest) -> Iterator[FakeDeployment]:
         yield opened
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.timeout(7200)
 def test_converges_on_every_cloud(api: FakeDeployment, tmp_path: Path) -> None:
     """Set `SCENARIOS=1000` for a longer run, which takes about five minutes per cloud."""

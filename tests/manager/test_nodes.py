@@ -18,12 +18,16 @@ from fake_node_apis.server import FakeDeployment
 from aether_infra.cluster.tags import node_tags
 from aether_infra.manager.cloud import CloudError, DnsRecord, NoCapacityError, Node, NodeSpec
 
-pytestmark = pytest.mark.matrix  # each cloud's SDK takes seconds to import
-
 ROOT = Path(__file__).parents[2]
 
 
-@pytest.fixture(scope="module", params=PROVIDERS)
+# Each cloud's SDK takes seconds to import.
+@pytest.fixture(
+    scope="module",
+    params=[
+        pytest.param(name, marks=pytest.mark.further if index else ()) for index, name in enumerate(PROVIDERS)
+    ],
+)
 def fake(request: pytest.FixtureRequest) -> Iterator[FakeDeployment]:
     with open_deployment(request.param) as opened:
         yield opened
@@ -184,7 +188,7 @@ def test_pods_are_outdated_when_workers_move_to_another_pool() -> None:
         assert [node.node_id for node in fake.nodes.list_nodes() if node.outdated] == ["worker-1"]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_stopped_instance_is_not_reported_as_terminating() -> None:
     """The manager ignores terminating instances, so a stopped one would keep its disk forever."""
     with open_deployment("ec2") as fake:

@@ -37,7 +37,7 @@ def start(name: str, runtime: dict[str, Any]) -> None:
     create_manager(runtime, Mock(), ":memory:").journal.close()
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize("name", CONFIGS)
 def test_output_is_compatible_with_current_and_older_managers(name: str, synthesize: Any) -> None:
     # Older managers must not scale standalone workers: see `compat/older_managers.py`.
@@ -60,7 +60,7 @@ def test_both_stacks_of_a_managed_kubernetes_cluster_name_the_namespace(synthesi
     assert [stack["output"]["runtime"]["value"]["namespace"] for stack in stacks] == ["aether", "aether"]
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize("name", CONFIGS)
 def test_manager_accepts_older_and_newer_outputs(name: str) -> None:
     earlier = EARLIER[name]

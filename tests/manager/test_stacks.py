@@ -25,7 +25,7 @@ max_nodes = 5
 """
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("nodes", "manager"),
     [

@@ -27,7 +27,7 @@ def terminate_core_node_then_worker(fake: Any, read_size: Any) -> list[int]:
     return sizes
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_empties_the_ecs_service() -> None:
     with open_deployment("fargate") as fake:
         fake.ecs.create_service(
@@ -42,7 +42,7 @@ def test_empties_the_ecs_service() -> None:
         assert terminate_core_node_then_worker(fake, read_size) == [2, 0]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_empties_the_auto_scaling_group() -> None:
     with open_deployment("ec2") as fake:
         groups = boto3.client("autoscaling", region_name=fake.runtime["region"])

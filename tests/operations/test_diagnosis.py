@@ -94,7 +94,7 @@ def watch_deployment() -> None:
     [
         "gcp-vm",
         *(
-            pytest.param(each, marks=pytest.mark.slow)
+            pytest.param(each, marks=pytest.mark.emulated)
             for each in ("aws", "aws-ec2", "azure-vm", "droplets", "kubernetes")
         ),
     ],
@@ -159,7 +159,10 @@ def test_a_pod_is_explained_without_its_logs(
 
 @pytest.mark.parametrize(
     ("case", "expected"),
-    [("gcp-vm", "PERMISSION_DENIED"), pytest.param("oracle-vm", "sudo journalctl", marks=pytest.mark.slow)],
+    [
+        ("gcp-vm", "PERMISSION_DENIED"),
+        pytest.param("oracle-vm", "sudo journalctl", marks=pytest.mark.emulated),
+    ],
 )
 def test_status_says_why_it_cannot_read_the_logs(
     case: str, expected: str, deployed: Deployment, capsys: pytest.CaptureFixture[str]

@@ -86,7 +86,7 @@ def check_status() -> None:
     status.command.main([], "aether-infra status", standalone_mode=False)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("case", DOWN)
 def test_status_shows_why_the_nodes_do_not_run(case: str, deployed: Deployment) -> None:
     answers, expected = DOWN[case]
@@ -96,7 +96,7 @@ def test_status_shows_why_the_nodes_do_not_run(case: str, deployed: Deployment) 
     assert [each for each in expected if each not in str(raised.value)] == []
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(
     ("answers", "expected"),
     [
@@ -115,7 +115,7 @@ def test_status_tells_a_missing_route_from_dead_nodes(
     assert type(raised.value) is expected
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_status_names_a_restart_that_works_while_writes_fail(deployed: Deployment) -> None:
     order = ["node-2", "node-3", "node-1"]
     running = {node: task(node, int(node[-1])) for node in order}
@@ -164,7 +164,7 @@ PENDING_MANAGER = pod("m", LABELS | {"app.kubernetes.io/name": "aether-manager"}
 WORKER_SERVICE = ("aws_ecs_service", {"name": "shop-workers", "cluster": ECS})
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("case", "settings", "answers", "problem"),
     [
@@ -251,7 +251,7 @@ def test_the_verdict_of_deploy_waits_longer_for_the_manager_and_then_fails(
         verdict.wait_until_healthy(Target().find())
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(("before", "after"), [("", '"node-1"'), ('"node-3"', '"node-1", "node-3"')])
 def test_a_first_node_without_a_task_is_offered_another_zone(
     deployed: Deployment, capsys: pytest.CaptureFixture[str], before: str, after: str

@@ -21,7 +21,7 @@ def shop() -> dict[str, Any]:
     return dict(synthesize_stacks()["shop"])
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("cluster", [OkeCluster, VmCluster])
 def test_arguments_can_be_unknown_until_apply(cluster: Any, tmp_path: Path) -> None:
     app = App(outdir=str(tmp_path))

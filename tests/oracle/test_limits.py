@@ -68,12 +68,12 @@ def find_violations(stack: dict[str, Any]) -> list[str]:
     return found + [f"{group}: {count} rules" for group, count in rules.items() if count > MAX_RULES]
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 def test_oracle_accepts_all_names_and_numbers(stacks: dict[str, Any]) -> None:
     assert find_violations(stacks["oracle"]) == []
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_oracle_accepts_the_longest_name_and_most_nodes(synthesize: Synthesize) -> None:
     for compute in ("oke", "vm"):
         assert find_violations(synthesize(f'{LONGEST}compute = "{compute}"')["oracle"]) == []

@@ -75,7 +75,7 @@ def test_instances_allow_only_nodes_and_the_load_balancer(synthesize: Synthesize
     }
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_a_private_port_gets_an_internal_load_balancer_when_the_other_is_public(
     synthesize: Synthesize,
 ) -> None:
@@ -92,7 +92,7 @@ def test_a_private_port_gets_an_internal_load_balancer_when_the_other_is_public(
     assert address["display_name"] == "aether-application"
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("port", [8090, 1, 65435])
 def test_other_pods_cannot_reach_the_ports_between_nodes(synthesize: Synthesize, port: int) -> None:
     stack = synthesize(f"cluster.ports.cluster = {port}\n{OKE}")["oracle"]
@@ -129,7 +129,7 @@ def test_every_allowed_connection_has_a_rule_at_both_ends(stacks: dict[str, Any]
         'cloud.java_opts = "-Xss2m"',
     ],
 )
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_no_setting_stops_several_core_nodes(synthesize: Synthesize, key: str) -> None:
     config = f"{key}\n{VM}" if key.startswith("cloud.") else f"{VM}{key}"
     (review,) = review_change(synthesize(VM), synthesize(config)).values()
@@ -257,7 +257,7 @@ CHANGES = {
 
 
 @pytest.mark.parametrize(("config", "old", "new", "reason"), CHANGES.values(), ids=CHANGES)
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_destructive_changes_are_blocked(
     synthesize: Synthesize, config: str, old: str, new: str, reason: str
 ) -> None:
@@ -301,7 +301,7 @@ def test_chicago_has_three_availability_domains(synthesize: Synthesize) -> None:
     assert len({each["availability_domain"] for each in volumes}) == 3
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(("shape", "attachment"), [("", "paravirtualized"), (METAL, "iscsi")])
 def test_the_volume_attachment_type_matches_the_shape(
     synthesize: Synthesize, shape: str, attachment: str
@@ -317,7 +317,7 @@ def test_the_manager_has_no_shape_config_for_a_fixed_shape(synthesize: Synthesiz
     assert [each["shape"] for each in instances if "shape_config" not in each] == ["VM.Standard2.1"]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(("shape", "actions"), [("E4", ("update",)), ("A1", ("delete", "create"))])
 def test_the_manager_is_replaced_only_if_its_cpu_architecture_changes(
     synthesize: Synthesize, shape: str, actions: tuple[str, ...]
@@ -357,7 +357,7 @@ def test_the_os_image_matches_the_cpu_architecture(
     }
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_disabling_spot_replaces_only_the_instance_configuration(synthesize: Synthesize) -> None:
     changes = review_change(synthesize(f"{VM}spot = true"), synthesize(f"{VM}max_nodes = 10"))[
         "oracle"
@@ -367,7 +367,7 @@ def test_disabling_spot_replaces_only_the_instance_configuration(synthesize: Syn
     assert actions["oci_core_instance_pool"] == ("update",)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_changing_the_compartment_is_blocked(synthesize: Synthesize) -> None:
     moved = synthesize(VM.replace("compartment.oc1..example", "compartment.oc1..other"))
     findings = review_change(synthesize(VM), moved)["oracle"].findings

@@ -49,7 +49,7 @@ def test_the_command_installs_into_this_environment(
     assert read_command("aws,gcp") == [*start, "aws-sdk<2,>=1", "gcp-sdk<2,>=1"]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_the_command_works_in_an_environment_without_pip(tmp_path: Path) -> None:
     venv.create(tmp_path / "my env", symlinks=True)
     [packages] = tmp_path.glob("my env/lib/*/site-packages")

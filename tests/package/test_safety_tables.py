@@ -32,5 +32,5 @@ SAFETY_TESTS = (
 def test_no_safety_table_is_cut_to_its_first_row(pattern: str) -> None:
     modules = list(TESTS.glob(pattern))
     assert modules
-    marked = [path.name for path in modules if "mark.matrix" in path.read_text("utf-8")]
-    assert not marked, "make these tables fast instead of marking them `matrix`"
+    marked = [path.name for path in modules if "except_first" in path.read_text("utf-8")]
+    assert not marked, "make these tables fast instead of leaving out their rows"

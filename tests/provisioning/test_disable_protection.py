@@ -143,7 +143,7 @@ def test_the_blocks_match_the_recorded_schemas(address: str, attributes: dict[st
     assert problems(document, *schemas)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("example", [name for name in COMPUTE_TYPES if not name.startswith("kubernetes")])
 def test_every_argument_that_protect_sets_has_a_switch(example: str) -> None:
     configs = (ROOT / f"apps/examples/{example}.toml", read_unprotected(example))

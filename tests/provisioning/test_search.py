@@ -43,7 +43,7 @@ def released() -> dict[str, Any]:
     return json.loads(lzma.decompress(STACKS_FILE.read_bytes()))["0.5.0"]
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize("version", ["current", "0.5.0"])
 @pytest.mark.parametrize("example", RUNNING)
 def test_the_search_finds_what_the_stack_creates(example: str, version: str, deployed: Deployment) -> None:

@@ -41,7 +41,7 @@ def install_terraform(directory: Path, state: str) -> None:
 
 
 # The managed Kubernetes services only differ from `kubernetes` in how they get a kubeconfig.
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     "case", [case for case in CASES if case not in {"aks", "aws-eks", "doks", "gke", "oke"}]
 )
@@ -54,7 +54,7 @@ def test_keys_are_read_from_the_secret_store(
         assert capsys.readouterr().out == f"{key}\n"
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize("case", CASES)
 def test_the_management_api_is_reached_through_a_tunnel(
     case: str, deployed: Deployment, capsys: pytest.CaptureFixture[str]
@@ -303,7 +303,7 @@ def test_the_state_is_read_from_a_remote_backend(
     assert capsys.readouterr().err == f"error: stack aws: cannot read Terraform's state: {cause}\n"
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("case", "command"),
     [

@@ -210,7 +210,7 @@ TEARDOWN: dict[str, tuple[Callable[..., Any], Callable[[list[Any]], Any], list[A
 """By compute type: a worker, the answers that list workers, more resources, and the calls that stop and terminate."""
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("case", TEARDOWN)
 def test_the_managers_workers_are_terminated_without_its_api(case: str, deployed: Deployment) -> None:
     describe, listing, more, stop, terminate = TEARDOWN[case]
@@ -314,7 +314,7 @@ def platform_of(stack: dict[str, Any]) -> tuple[dict[str, Any], list[Any]]:
     return answers, state
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(
     "case", ["aws", "aws-ec2", "azure-vm", "droplets", "gcp-vm", "kubernetes", "oracle-vm"]
 )

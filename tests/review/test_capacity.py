@@ -32,7 +32,7 @@ def test_a_real_plan_counts_the_workers(
     assert [each.message.partition("drops ")[2].partition(".")[0] for each in findings] == expected
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(
     ("name", "edit", "expected"),
     [

@@ -58,7 +58,7 @@ def test_a_destructive_change_is_rejected_before_any_stack_changes(
     assert not cost.problems
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(("example", "key", "old", "new", "effects"), HARMLESS)
 def test_a_harmless_change_gets_only_notes(
     example: str, key: str, old: Any, new: Any, effects: set[str]
@@ -113,7 +113,7 @@ def test_an_unprotected_loss_is_detected() -> None:
     assert "aws_efs_file_system.data_7E2128CA" in cost.problems["unblocked losses"]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("example", ["aws", "aws-ec2", "azure-vm", "digitalocean-vm", "gcp-vm", "oracle-vm"])
 def test_keep_autoscaler_enables_the_manager_without_downtime(example: str) -> None:
     both = MANAGER | {"cloud.manager.keep_autoscaler": True}

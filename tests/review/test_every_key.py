@@ -89,7 +89,7 @@ def check_edit(edit: Edit) -> Iterator[str]:
             yield f"{type_} is missing from replacement.json"
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize(
     ("name", "shared"),
@@ -115,7 +115,7 @@ def check_restart(example: Example, old: Values, new: Values) -> Iterator[str]:
         yield "Terraform needs the override, but no core node restarts"
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize(
     "keys",

@@ -24,7 +24,7 @@ def find_kinds(old: dict[str, Any], new: dict[str, Any]) -> list[str]:
     return [each.kind for each in review.findings if FINDING in each.message]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("name", ["aws", "aws-ec2"])
 def test_aws_blocks_removing_a_secret_only_if_no_policy_retains_it(name: str, synthesize: Any) -> None:
     def stacks(secrets: dict[str, str]) -> dict[str, Any]:
@@ -45,7 +45,7 @@ def test_aws_blocks_removing_a_secret_only_if_no_policy_retains_it(name: str, sy
     assert find_kinds(stacks(token), stacks(many | token)) == []
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(("protect", "kinds"), [(True, []), (False, ["gap"])])
 def test_azure_blocks_removing_a_secret_only_without_protection(
     synthesize: Any, kinds: list[str], *, protect: bool

@@ -47,7 +47,7 @@ def report(old: dict[str, Any], new: dict[str, Any]) -> str:
     return "".join(f"{line}\n" for name, review in reviews for line in describe_review(name, review))
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("name", EDITS)
 def test_common_edits(name: str, synthesize: Any, snapshot: SnapshotAssertion) -> None:
     example, context = Example(name), {"min_nodes": ABSENT}

@@ -56,7 +56,7 @@ def describe(old: Stacks, new: Stacks) -> str:
     return "\n".join([*lines, json.dumps([to_json(name, review) for name, review in reviews])])
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("name", COMPUTE_TYPES)
 def test_free_form_values_are_named_and_credentials_are_hidden(
     name: str, synthesize: Callable[[str | Path], Stacks], monkeypatch: pytest.MonkeyPatch

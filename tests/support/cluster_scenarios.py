@@ -22,8 +22,10 @@ NODE_RELEASE = (
     find_release(os.environ.get("AETHER_NODE_RELEASE") or DEFAULT_RELEASE.name) if NODE_JAR else None
 )
 """The release of the real nodes; None for fakes."""
+NEEDS_REAL_NODES = pytest.mark.skipif(
+    NODE_RELEASE != DEFAULT_RELEASE, reason="needs a real 1.0.0-alpha in AETHER_NODE_JAR"
+)
 MARKS = [
-    pytest.mark.slow,
     pytest.mark.timeout(3600),
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root to create namespaces"),
 ]

@@ -34,7 +34,7 @@ def load_warnings(image: str = IMAGE, settings: Any = None, secrets: Any = None,
     return set(load_config_text(tomli_w.dumps({**(settings or {}), "cloud": cloud})).warnings)
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("arguments", "name"),
     [
@@ -89,7 +89,7 @@ def test_each_warning_reaches_the_manifest_once(tmp_path: Path) -> None:
     assert "pass core_nodes=5" in annotations[1]["message"]
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(("cloud", "class_name"), [each for each in CLASSES if each[0] != "kubernetes"])
 def test_every_cluster_warns_of_its_open_ranges(cloud: str, class_name: str) -> None:
     stack = TeamStack(App(), "shop", cloud, class_name)
@@ -100,7 +100,7 @@ def test_every_cluster_warns_of_its_open_ranges(cloud: str, class_name: str) -> 
     assert {each.partition(":")[0] for each in warnings if "API to the internet" in each} == set(names)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(("cloud", "class_name"), [each for each in CLASSES if each[0] != "kubernetes"])
 def test_every_cluster_warns_of_a_network_in_another_place(cloud: str, class_name: str) -> None:
     setting = {"azure": "subscription_id", "digitalocean": "token", "oracle": "tenancy_ocid"}.get(

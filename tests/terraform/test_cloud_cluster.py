@@ -47,7 +47,7 @@ def find_rejections(old: dict[str, Any], new: dict[str, Any]) -> str:
     )
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(("cloud", "class_name"), CLUSTERS)
 def test_resources_have_the_cluster_tag(cloud: str, class_name: str) -> None:
     stack = synthesize(cloud, class_name, protect=False)["shop"]
@@ -58,14 +58,14 @@ def test_resources_have_the_cluster_tag(cloud: str, class_name: str) -> None:
         assert "aether-cluster:orders" in tags or tags["aether-cluster"] == "orders"
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(("cloud", "class_name"), CLUSTERS)
 def test_changing_a_port_is_blocked(cloud: str, class_name: str) -> None:
     new = synthesize(cloud, class_name, application_port=9000)
     assert "9000 (applications)" in find_rejections(synthesize(cloud, class_name), new)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize(
     ("cloud", "class_name", "old", "new", "message"),
     [
@@ -97,13 +97,13 @@ def test_changing_an_immutable_setting_is_blocked(
     assert message in find_rejections(*(synthesize(cloud, class_name, **each) for each in (old, new)))
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_an_unprotected_cluster_has_no_guards() -> None:
     new = synthesize("gcp", "VmCluster", application_port=9000, protect=False)
     assert not find_rejections(synthesize("gcp", "VmCluster"), new)
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(("cloud", "class_name"), CLUSTERS)
 def test_an_unprotected_cluster_can_be_destroyed(cloud: str, class_name: str) -> None:
     assert "protected" not in synthesize(cloud, class_name, protect=False)["shop"]["resource"].get(
@@ -178,7 +178,7 @@ def test_a_construct_id_that_is_not_a_valid_name_asks_for_one() -> None:
         stack.add_cluster("OrdersCluster")
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("cloud", "class_name", "call", "message"),
     [

@@ -44,7 +44,7 @@ def write_expressions(example: Path) -> str:
     return tomli_w.dumps(tables)
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("example", COMPUTE_TYPES)
 def test_configured_strings_are_escaped(example: str) -> None:
     text = write_expressions(ROOT / f"apps/examples/{example}.toml")

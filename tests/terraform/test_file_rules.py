@@ -140,7 +140,7 @@ def list_warnings(construct: Any) -> list[str]:
     return sorted(each.data for each in construct.node.metadata if each.type == "@cdktf/warn")
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize("name", CASES)
 def test_a_cluster_warns_in_the_terms_of_its_arguments(name: str) -> None:
     network, arguments, expected = CASES[name]
@@ -175,7 +175,7 @@ def test_a_manager_adds_its_warnings_to_the_cluster() -> None:
     assert names == {"management_cidrs", "manager.allowed_cidrs", "manager.image", "ssh_key_ids"}
 
 
-@pytest.mark.matrix
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("name", "argument", "valid", "invalid"),
     [

@@ -42,7 +42,7 @@ def resources(stacks: dict[str, Any]) -> dict[str, dict[str, Any]]:
     }
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("text", PROTECTED, ids=lambda text: text.rpartition("= ")[2].strip('"'))
 def test_one_key_protects_nodes_data_images_and_load_balancer(synthesize: Any, text: str) -> None:
     found = resources(synthesize(text))

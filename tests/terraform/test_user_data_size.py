@@ -28,7 +28,7 @@ def render(cloud: str, table: str, size: int) -> None:
     render_stacks([load_config_text("\n".join(lines))])
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 @pytest.mark.parametrize("cloud", ["digitalocean", "oracle"])
 def test_the_largest_tables_for_the_nodes_fit(cloud: str) -> None:
     render(cloud, "shop", 12_000)

@@ -9,7 +9,7 @@ from selection import GROUP_BY_TEST
 from configs import ROOT
 
 
-@pytest.mark.slow
+@pytest.mark.emulated
 def test_exactly_the_listed_tests_run_in_their_order():
     command = [sys.executable, "-m", "pytest", "-p", "selection", "-n0", "--collect-only", "--quiet"]
     output = subprocess.check_output(command, cwd=ROOT, text=True, timeout=500)

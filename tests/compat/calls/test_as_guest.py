@@ -22,7 +22,7 @@ from aether_infra.review.plan import Outputs
 from aether_infra.review.predict import Prediction
 from aether_infra.review.stack import Stack, list_arguments
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.emulated
 SOURCE = "terraform_data.source"
 """The team's resource that all references lead to."""
 FORMER_NAMES = {"operating_system": "node_os", "machine_image": "vm_image"}

@@ -8,7 +8,7 @@ from cdktf_cdktf_provider_aws.lb_target_group import LbTargetGroupHealthCheck
 
 from aether_infra import AetherCluster, ScalingConfig, ShutdownConfig, aws
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.emulated
 ACCOUNT = "eu-west-1:123456789012"
 KEY = f"arn:aws:kms:{ACCOUNT}:key/1234abcd-12ab-34cd-56ef-1234567890ab"
 SECRET = f"arn:aws:secretsmanager:{ACCOUNT}:secret:database-AbCdEf"

@@ -11,7 +11,7 @@ from cdktf_cdktf_provider_azurerm.resource_group import ResourceGroup
 
 from aether_infra import MaintenanceWindow, ScalingConfig, ShutdownConfig, azure
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.emulated
 PROVIDERS = "/subscriptions/3f2504e0-4f89-41d3-9a0c-0305e82c3301/resourceGroups/platform/providers"
 ZONE = f"{PROVIDERS}/Microsoft.Network/dnsZones/example.com"
 SECRETS = "https://platform.vault.azure.net/secrets"

@@ -17,7 +17,7 @@ from aether_infra import (
     digitalocean,
 )
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.emulated
 
 
 def test_digitalocean() -> None:

@@ -7,7 +7,7 @@ from api_program import ACCESS_ARGUMENTS, CLUSTER_ARGUMENTS, Program
 
 from aether_infra import ScalingConfig, ShutdownConfig, gcp
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.emulated
 PROJECT = "projects/shop-123456"
 KEY = f"{PROJECT}/locations/europe-west1/keyRings/shop/cryptoKeys/disks"
 SECRET = f"{PROJECT}/secrets/database/versions/latest"

@@ -8,7 +8,7 @@ from cdktf import TerraformIterator, TerraformOutput, Token
 
 from aether_infra import ScalingConfig, ShutdownConfig, oracle
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.emulated
 ZONE = "ocid1.dns-zone.oc1..shop"
 CERTIFICATE = "ocid1.certificate.oc1..shop"
 

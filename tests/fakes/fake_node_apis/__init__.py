@@ -22,7 +22,7 @@ MODULES = {
 }
 """The module of each node provider's fake. It is imported on demand, because the cloud SDKs load slowly."""
 PROVIDERS = [
-    pytest.param(name, marks=[pytest.mark.slow] * (module == "aws")) for name, module in MODULES.items()
+    pytest.param(name, marks=[pytest.mark.emulated] * (module == "aws")) for name, module in MODULES.items()
 ]
 """Test parameters. The AWS fakes are slow because they start a moto server."""
 

@@ -12,7 +12,7 @@ from emulators import run_emulator
 from exported_module import Module
 from real_terraform import export_module
 
-pytestmark = [pytest.mark.terraform, pytest.mark.weekly, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.weekly, pytest.mark.timeout(1800)]
 EMULATOR = Path(__file__).parents[2] / "fakes/fake_aws/emulator.py"
 CONFIG = """
 cluster.name = "orders"

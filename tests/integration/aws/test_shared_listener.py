@@ -20,7 +20,7 @@ from aether_infra.aws.remote.access import create_access
 from aether_infra.clouds import load_config_text
 from aether_infra.remote.deployment import DeployedCluster
 
-pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 EMULATOR = Path(__file__).parents[2] / "fakes/fake_aws/emulator.py"
 REGION = "us-west-2"
 REJECT = [

@@ -21,7 +21,7 @@ from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.markers import REPAIRS_VARIABLE
 from aether_infra.terraform.builtin import DataResource
 
-pytestmark = [pytest.mark.terraform, pytest.mark.timeout(1200)]
+pytestmark = pytest.mark.timeout(1200)
 EMULATOR = Path(__file__).parents[2] / "fakes/fake_aws/emulator.py"
 REGION = "eu-west-1"
 

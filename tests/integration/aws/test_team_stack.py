@@ -14,7 +14,7 @@ from aws_team_app import DNS_ROLE, REGION, synthesize
 from emulators import run_emulator
 from real_terraform import apply_and_check, find_mirror, terraform, write_for_emulator
 
-pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(3600)]
+pytestmark = pytest.mark.timeout(3600)
 EMULATOR = Path(__file__).parents[2] / "fakes/fake_aws/emulator.py"
 UNATTENDED = ("-input=false", "-auto-approve", "-parallelism=64")
 CHECKS = {"aws_lambda_invocation", "terraform_data"}

@@ -31,7 +31,7 @@ from real_terraform import (
 )
 from synthesis import synthesized_directories, synthesized_stacks
 
-pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 ROOT = Path(__file__).parents[3]
 EXAMPLES = sorted(path.stem for path in ROOT.glob("apps/examples/aws*.toml"))
 CONFIG = """

@@ -16,7 +16,6 @@ from moto.server import ThreadedMotoServer
 from real_terraform import terraform
 from synthesis import synthesized_directories
 
-pytestmark = pytest.mark.terraform
 RELEASED = Path(__file__).parents[2] / "aws"
 DISPOSABLE_TYPES = {
     "aws_ecr_lifecycle_policy",  # it expired images that nodes still ran

@@ -32,7 +32,7 @@ GROUP = "/subscriptions/3f2504e0-4f89-41d3-9a0c-0305e82c3301/resourceGroups/shar
 VM_EVENTS = r"(create|delete) .*/(virtualmachines|virtualmachinescalesets)/[^/]+"
 UPDATES = r"(?:create|update) .*/cellar-(node-\d(?=/runcommands/)|workers(?=-\w+$)).*"
 ASSIGNMENTS = r"(\w+) .*/secrets/(\w+)/providers/microsoft.authorization/roleassignments/.*"
-pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(2400)]
+pytestmark = pytest.mark.timeout(2400)
 
 
 @pytest.fixture

@@ -9,8 +9,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 Synthesize = Callable[[str], dict[str, Any]]
 VM = """\
 cloud.image = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
@@ -18,8 +16,6 @@ cloud.image = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
 compute = "vm"
 subscription_id = "3f2504e0-4f89-41d3-9a0c-0305e82c3301"
 """
-
-pytestmark = pytest.mark.terraform
 
 
 def terraform(directory: Path, *arguments: str) -> str:

@@ -18,7 +18,6 @@ ROOT = Path(__file__).parents[3]
 CHECKOV = shutil.which("checkov", path=ROOT / ".environments/checkov/bin") or shutil.which("checkov")
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.skipif(not CHECKOV, reason="needs checkov: run `make environments`")
 def test_production_examples_fail_only_the_documented_checks(tmp_path: Path) -> None:
@@ -42,7 +41,6 @@ def test_production_examples_fail_only_the_documented_checks(tmp_path: Path) -> 
     assert failed == set(re.findall(r"(?m)^  - (CKV\w+) +# \S", skipped))
 
 
-@pytest.mark.terraform
 @pytest.mark.weekly
 @pytest.mark.timeout(900)
 @pytest.mark.skipif(not CHECKOV, reason="needs checkov: run `make environments`")

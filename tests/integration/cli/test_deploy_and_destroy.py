@@ -32,7 +32,7 @@ from kubernetes import client
 
 SECONDS = 3600
 """Deadline of a test, and of any one command: the acceptance test deploys and destroys in a single command."""
-pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(SECONDS)]
+pytestmark = pytest.mark.timeout(SECONDS)
 ROOT = Path(__file__).parents[3]
 DEFAULT_REGION = "us-west-2"
 EC2 = f"""

@@ -19,7 +19,6 @@ from real_terraform import export_module, find_mirror, terraform
 
 from aether_infra.cli.main import run
 
-pytestmark = pytest.mark.terraform
 EXAMPLES = Path(__file__).parents[3] / "apps/examples"
 
 

@@ -22,7 +22,6 @@ from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.pinning import pin_value
 from aether_infra.terraform.protection import add_protection
 
-pytestmark = pytest.mark.terraform
 PROTECTED = "The cluster is protected"
 BLOCKED = "Instance cannot be destroyed"
 FAILS_IF_BROKEN = [

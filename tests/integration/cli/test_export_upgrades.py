@@ -13,7 +13,6 @@ from real_terraform import find_mirror
 
 from aether_infra.cli.main import run
 
-pytestmark = pytest.mark.terraform
 EXPORT = ["export", "-o", "shop"]
 RESOURCE = 'resource "terraform_data" "team" { input = [%s] }\n'
 IS_UNCHANGED = "terraform plan -target=terraform_data.team -detailed-exitcode"

@@ -17,7 +17,6 @@ from aether_infra.export.module import create_module
 from aether_infra.export.source import SourceStack
 from aether_infra.export.variables import Variable, Variables
 
-pytestmark = pytest.mark.terraform
 EXPORTED = {"allowed_cidrs": ["0.0.0.0/0"], "max_nodes": 5, "image": None, "protect": False, "tags": {}}
 RESTRICTED = 'allowed_cidrs = ["192.0.2.0/24"]'
 APPLY = "$TERRAFORM_BINARY_NAME apply"

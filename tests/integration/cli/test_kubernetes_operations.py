@@ -25,7 +25,7 @@ from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError, ExecutableError
 
-pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(1200)]
+pytestmark = pytest.mark.timeout(1200)
 CONFIG = """
 [cluster]
 name = "{name}"

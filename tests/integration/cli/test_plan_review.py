@@ -30,7 +30,6 @@ from aether_infra.review.report import describe_review
 from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.cluster_construct import ClusterConstruct
 
-pytestmark = pytest.mark.slow
 Resources = dict[str, dict[str, Any]]
 GUARD = {
     "for_each": {"terraform_data.disk": "${terraform_data.disk.id}"},

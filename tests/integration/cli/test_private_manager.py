@@ -23,7 +23,6 @@ demo.create_manager = lambda runtime, *rest, **options: create(runtime | {"clust
 """
 
 
-@pytest.mark.slow
 def test_node_and_restart_reach_a_private_manager(
     deployed: Deployment, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

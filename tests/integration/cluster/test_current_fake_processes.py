@@ -14,8 +14,6 @@ from servers import reserve_port, wait_for
 
 JAVA = Path(__file__).parents[2] / "fakes/current_bin/java"
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def start(tmp_path):

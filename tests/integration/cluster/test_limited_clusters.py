@@ -16,7 +16,12 @@ from aether_infra.aws.constructs.fargate import FargateCluster
 from aether_infra.cluster.releases import RELEASES
 from aether_infra.kubernetes.constructs.aether_workload import AetherWorkload
 
-pytestmark = [*MARKS, pytest.mark.skipif(not shutil.which("haproxy"), reason="needs HAProxy")]
+pytestmark = [
+    pytest.mark.emulated,
+    pytest.mark.real,
+    *MARKS,
+    pytest.mark.skipif(not shutil.which("haproxy"), reason="needs HAProxy"),
+]
 write = partial(write_stack, FargateCluster, java_options="-XX:TieredStopAtLevel=1")
 
 

@@ -9,19 +9,12 @@ from __future__ import annotations
 from functools import partial
 
 import pytest
-from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps, write_stack
+from cluster_scenarios import MARKS, NEEDS_REAL_NODES, run_steps, write_stack
 from steps import OnNode, Outage, Roll, Step
 
 from aether_infra.aws.constructs.fargate import FargateCluster
-from aether_infra.cluster.releases import DEFAULT_RELEASE
 
-pytestmark = [
-    *MARKS,
-    pytest.mark.skipif(
-        not NODE_JAR or NODE_RELEASE != DEFAULT_RELEASE,
-        reason="needs a real 1.0.0-alpha in AETHER_NODE_JAR",
-    ),
-]
+pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
 # All nodes share one host, and the optimizing compiler would take most of its CPU.
 write = partial(write_stack, FargateCluster, java_options="-XX:TieredStopAtLevel=1", garbage_collector="g1")
 

@@ -9,15 +9,11 @@ import subprocess
 import sys
 
 import pytest
-from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE
+from cluster_scenarios import MARKS, NEEDS_REAL_NODES, NODE_JAR
 
-from aether_infra.cluster.releases import DEFAULT_RELEASE
 from configs import ROOT
 
-pytestmark = [
-    *MARKS,
-    pytest.mark.skipif(NODE_RELEASE != DEFAULT_RELEASE, reason="needs a real 1.0.0-alpha in AETHER_NODE_JAR"),
-]
+pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
 ALERTS = {
     "hung-data": "AetherStorageHung",
     "full-tmp": "AetherTmpFull",

@@ -10,23 +10,18 @@ import subprocess
 import sys
 
 import pytest
-from cluster_scenarios import MARKS, NODE_RELEASE, run_steps
+from cluster_scenarios import MARKS, NEEDS_REAL_NODES, run_steps
 from previous_release import NO_HISTORY, ROOT, extract_release, has_release
 from steps import Restart, Roll, Step, Stress
 
-from aether_infra.cluster.releases import DEFAULT_RELEASE
-
-pytestmark = [
-    *MARKS,
-    pytest.mark.skipif(NODE_RELEASE != DEFAULT_RELEASE, reason="needs a real 1.0.0-alpha in AETHER_NODE_JAR"),
-]
+pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
 WITHOUT_REPAIRS = "0.11.0"
 # The heap is the smallest for which the CLI accepts 32 MiB. The optimizing compiler would take most of the host's CPU.
 WRITE_STACK = """
 import pathlib, sys
 from aether_infra import HealthCheck
 from aether_infra.aws import FargateCluster
-from cluster_scenarios import write_stack
+from cluster_scenarios import NEEDS_REAL_NODES, write_stack
 
 write_stack(
     FargateCluster, pathlib.Path(sys.argv[1]), heap_mib=512, java_options="-XX:TieredStopAtLevel=1",

@@ -3,15 +3,11 @@
 from __future__ import annotations
 
 import pytest
-from cluster_scenarios import MARKS, NODE_RELEASE, run_steps, write_stack
+from cluster_scenarios import MARKS, NEEDS_REAL_NODES, run_steps, write_stack
 
 from aether_infra.aws.constructs.fargate import FargateCluster
-from aether_infra.cluster.releases import DEFAULT_RELEASE
 
-pytestmark = [
-    *MARKS,
-    pytest.mark.skipif(NODE_RELEASE != DEFAULT_RELEASE, reason="needs a real 1.0.0-alpha in AETHER_NODE_JAR"),
-]
+pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
 OPTIONS = "-XX:TieredStopAtLevel=1 -javaagent:/app/erase.jar"
 
 

@@ -1,6 +1,6 @@
 """Clusters with fixed node ids survive failures and updates. The nodes are fakes, unless you name a real JAR:
 
-AETHER_NODE_JAR=aether-node.jar pytest -m slow -k test_running_clusters
+AETHER_NODE_JAR=aether-node.jar pytest -m real -k test_running_clusters
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps, write_stack
+from cluster_scenarios import MARKS, NEEDS_REAL_NODES, NODE_RELEASE, run_steps, write_stack
 from steps import Cut, Delete, Kill, Outage, Restart, Roll, Scale, Step
 
 from aether_infra.aws.constructs.fargate import FargateCluster
@@ -19,9 +19,8 @@ from aether_infra.kubernetes.constructs.aether_workload import AetherWorkload
 RELEASE = NODE_RELEASE or DEFAULT_RELEASE
 RECORDED = Path(__file__).with_name("responses.txt")
 """The responses of a real node of Aether 1.0.0-alpha."""
-NO_REAL_NODE = "needs a real 1.0.0-alpha in AETHER_NODE_JAR"
 
-pytestmark = MARKS
+pytestmark = [pytest.mark.emulated, pytest.mark.real, *MARKS]
 
 
 @pytest.fixture
@@ -39,7 +38,7 @@ def test_a_cluster_that_cannot_write_recovers_by_itself(scenario, tmp_path):
     scenario(stack, Step.START, Step.DEPLOY, Step.STALL, Step.WORKER, Outage(seconds=60), jar=None)
 
 
-@pytest.mark.skipif(not NODE_JAR or RELEASE != DEFAULT_RELEASE, reason=NO_REAL_NODE)
+@NEEDS_REAL_NODES
 def test_writes_work_soon_after_two_core_nodes_return_to_a_cluster_with_a_worker(scenario, tmp_path):
     """The hang depends on the order of messages, so it takes several outages to meet it."""
     stack = write_stack(FargateCluster, tmp_path / "stack.json", min_nodes=4)
@@ -105,7 +104,7 @@ def test_the_fake_responds_like_a_real_node(scenario, tmp_path):
         assert fields <= real[request][1], request
 
 
-@pytest.mark.skipif(not NODE_JAR or RELEASE != DEFAULT_RELEASE, reason=NO_REAL_NODE)
+@NEEDS_REAL_NODES
 def test_a_real_node_responds_as_recorded(scenario, tmp_path):
     scenario(write_stack(AetherWorkload, tmp_path / "stack.json"), Step.RECORD)
     assert read_responses(tmp_path / RECORDED.name) == read_responses(RECORDED)

@@ -19,7 +19,7 @@ from aether_infra.kubernetes.constructs.aether_workload import AetherWorkload
 
 RELEASE = evolve(NODE_RELEASE or RELEASES[-1], fresh_ids=True)
 
-pytestmark = MARKS
+pytestmark = [pytest.mark.emulated, pytest.mark.real, *MARKS]
 
 
 @pytest.fixture

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import pytest
 from cluster_scenarios import MARKS, run_steps, write_stack
 from steps import Step, Stress
 
 from aether_infra.aws.constructs.fargate import FargateCluster
 
-pytestmark = MARKS
+pytestmark = [pytest.mark.emulated, pytest.mark.real, *MARKS]
 
 
 def test_each_guarantee_about_standalone_workers_once(subtests, tmp_path):

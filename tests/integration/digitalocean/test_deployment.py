@@ -52,8 +52,6 @@ def apply(synthesize: Any, digitalocean: str, tmp_path: Path) -> Callable[[str],
     return run
 
 
-@pytest.mark.slow
-@pytest.mark.terraform
 @pytest.mark.timeout(1800)
 def test_the_manager_starts_beside_the_workers_and_a_failure_has_a_way_back(
     apply: Callable[[str], None], digitalocean: str, tmp_path: Path
@@ -96,8 +94,6 @@ def test_the_manager_starts_beside_the_workers_and_a_failure_has_a_way_back(
     assert set_conditions(digitalocean).keys() <= {"tags"}  # those that Droplets have created
 
 
-@pytest.mark.slow
-@pytest.mark.terraform
 @pytest.mark.timeout(1800)
 def test_destroy_finishes_after_everything_was_deleted_by_hand(
     apply: Callable[[str], None], digitalocean: str, tmp_path: Path
@@ -109,8 +105,6 @@ def test_destroy_finishes_after_everything_was_deleted_by_hand(
     assert not set_conditions(digitalocean)
 
 
-@pytest.mark.slow
-@pytest.mark.terraform
 @pytest.mark.timeout(1800)
 def test_doks_can_be_created(apply: Callable[[str], None], digitalocean: str, tmp_path: Path) -> None:
     example = read_unprotected("digitalocean-production")
@@ -133,8 +127,6 @@ def test_doks_can_be_created(apply: Callable[[str], None], digitalocean: str, tm
     assert_unchanged(tmp_path)
 
 
-@pytest.mark.slow
-@pytest.mark.terraform
 @pytest.mark.weekly
 def test_the_pool_is_deleted_without_worker_settings(apply: Callable[[str], None], tmp_path: Path) -> None:
     text = (EXAMPLES / "digitalocean-vm.toml").read_text("utf-8")
@@ -144,8 +136,6 @@ def test_the_pool_is_deleted_without_worker_settings(apply: Callable[[str], None
     assert_unchanged(tmp_path)
 
 
-@pytest.mark.slow
-@pytest.mark.terraform
 @pytest.mark.timeout(1800)
 def test_a_second_cluster_of_the_same_name_creates_nothing(
     apply: Callable[[str], None], digitalocean: str, tmp_path: Path

@@ -16,7 +16,6 @@ from real_terraform import terraform
 from stack_json import resources
 from vm_scripts import decode_droplet_user_data
 
-pytestmark = pytest.mark.terraform
 Synthesize = Callable[[str], dict[str, Any]]
 VM = 'cloud.image = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"\n[cloud.digitalocean]\ncompute = "vm"\n'
 

@@ -12,8 +12,6 @@ from real_terraform import terraform
 
 from aether_infra.digitalocean.constructs.owned_tag import add_owned_tag
 
-pytestmark = [pytest.mark.slow, pytest.mark.terraform]
-
 
 def apply(directory: Path, name: str, *, droplets: int) -> str:
     """Apply a tag that a number of Droplets have."""

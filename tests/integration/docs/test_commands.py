@@ -43,15 +43,7 @@ def commands(page: Path) -> str:
     return "\n".join(re.findall(r"(?m)^\$ ((?:.*\\\n)*.*)$", lines))
 
 
-def marks(text: str) -> list[pytest.MarkDecorator]:
-    """`export` needs Terraform. Every other page starts several Python processes, so it is slow."""
-    return [pytest.mark.terraform if "aether-infra export" in text else pytest.mark.slow]
-
-
-@pytest.mark.parametrize(
-    "page",
-    [pytest.param(page, id=page.stem, marks=marks(text)) for page in PAGES if (text := commands(page))],
-)
+@pytest.mark.parametrize("page", [pytest.param(page, id=page.stem) for page in PAGES if commands(page)])
 def test_commands_work(page: Path, tmp_path: Path, synthesize: Callable[[Path], dict[str, Any]]) -> None:
     bin_directory, project = tmp_path / "bin", tmp_path / "project"
     bin_directory.mkdir()

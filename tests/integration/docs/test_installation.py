@@ -16,7 +16,7 @@ import pytest
 from doc_pages import ROOT, blocks
 from installation import GUIDE, README, SECONDS, Computer, read_commands
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(SECONDS)]
+pytestmark = pytest.mark.timeout(SECONDS)
 NO_TERRAFORM = "Unable to determine Terraform version"
 """The guide says that cdktf prints this, and continues."""
 

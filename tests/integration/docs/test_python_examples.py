@@ -13,7 +13,6 @@ import pytest
 from doc_pages import PAGES, ROOT, blocks
 from real_terraform import find_mirror, terraform
 
-pytestmark = pytest.mark.slow
 SYNTH = "app.synth()\n"
 
 
@@ -75,7 +74,6 @@ def test_first_example_with_its_additions(tmp_path: Path) -> None:
     assert sum(each["from"].startswith("aws_ecs_service.reports_") for each in stack["moved"]) == 3
 
 
-@pytest.mark.terraform
 @pytest.mark.timeout(1800)
 def test_every_example_passes_mypy(tmp_path: Path) -> None:
     generate_aws_bindings(tmp_path)

@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 from stack_json import name_of, resources
 
-pytestmark = pytest.mark.terraform
 Synthesize = Callable[[str], dict[str, Any]]
 VM = """
 [cloud]

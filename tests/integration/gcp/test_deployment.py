@@ -70,8 +70,6 @@ def apply(
     return run
 
 
-@pytest.mark.slow
-@pytest.mark.terraform
 @pytest.mark.weekly
 def test_vm_cluster_survives_configuration_changes(
     apply: Callable[[str], None], google: str, tmp_path: Path
@@ -130,8 +128,6 @@ def test_vm_cluster_survives_configuration_changes(
     assert set_conditions(google) == existing
 
 
-@pytest.mark.slow
-@pytest.mark.terraform
 @pytest.mark.parametrize(
     "example", weekly_except(["gcp"], ["gcp", "gcp-manager", "gcp-production", "gcp-vm"])
 )
@@ -154,8 +150,6 @@ def read_items(url: str) -> Any:
     return httpx.get(url, timeout=60).json()["items"]
 
 
-@pytest.mark.slow
-@pytest.mark.terraform
 @pytest.mark.weekly
 def test_the_group_is_emptied_without_worker_settings(
     apply: Callable[[str], None], google: str, tmp_path: Path

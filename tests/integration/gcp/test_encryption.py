@@ -14,7 +14,7 @@ from stack_json import resources
 
 from configs import ROOT
 
-pytestmark = [pytest.mark.terraform, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 TYPE = "google_container_cluster"
 KEY = "projects/p/locations/l/keyRings/r/cryptoKeys/k"
 CLUSTER = {"name": "shop", "project": "p", "location": "us-east1", "network": "default"}

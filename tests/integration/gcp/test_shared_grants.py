@@ -22,7 +22,7 @@ from synthesis import synthesized_stacks
 
 from configs import ROOT
 
-pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 RELEASE = "0.11.0"
 PROVIDER = "hashicorp/google/6.*"
 NAMES = ("shop", "shop-staging")

@@ -61,8 +61,6 @@ def create_host_network(google: str) -> str:
     return f"{host}/global/firewalls"
 
 
-@pytest.mark.slow
-@pytest.mark.terraform
 @pytest.mark.timeout(900)
 def test_new_clusters_get_their_own_names_and_an_existing_one_keeps_its_rules(
     synthesize: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

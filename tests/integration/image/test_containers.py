@@ -25,7 +25,7 @@ from vm_services import KEYS, REGISTRIES
 from aether_infra.cli.bundled import DEMO, DEMO_APPLICATION
 from aether_infra.digitalocean.constructs.manager import TOKEN as TOKEN_FILE
 
-pytestmark = [NEEDS_GUESTS, pytest.mark.terraform, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.emulated, pytest.mark.real, NEEDS_GUESTS, pytest.mark.timeout(3600)]
 
 PUBLIC = REGISTRIES["digitalocean"]
 ADMIN_KEY = KEYS["AETHER_API_KEYS"].partition(":")[0]

@@ -16,7 +16,7 @@ from servers import TIMEOUT_SECONDS, reserve_port, wait_for
 
 from aether_infra.cluster.proxy import Proxy
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("haproxy"), reason="needs HAProxy")]
+pytestmark = [pytest.mark.skipif(not shutil.which("haproxy"), reason="needs HAProxy")]
 
 
 def format_request(line: str = "GET /", headers: str = "") -> bytes:

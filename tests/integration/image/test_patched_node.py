@@ -22,7 +22,7 @@ from aether_infra.cluster.cluster import AetherCluster
 
 JAR = os.environ.get("AETHER_NODE_JAR", "")
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.real,
     pytest.mark.skipif(not JAR, reason="AETHER_NODE_JAR is not set: no real nodes"),
 ]
 RECIPE = ROOT / "tools/node-image"

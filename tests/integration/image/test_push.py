@@ -33,7 +33,7 @@ from vm_services import HTTPS_ADDRESS, TOKEN
 
 from configs import ROOT
 
-pytestmark = [NEEDS_GUESTS, pytest.mark.terraform, pytest.mark.weekly, pytest.mark.timeout(3600)]
+pytestmark = [NEEDS_GUESTS, pytest.mark.weekly, pytest.mark.timeout(3600)]
 
 LOG_IN = f"echo {TOKEN} | docker login --username user --password-stdin"
 CLIS = {

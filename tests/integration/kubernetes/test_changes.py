@@ -22,8 +22,6 @@ KEYS = "kubernetes_secret_v1.aether_keys_49FBD65D"
 """Address of the generated keys, as given in the documentation."""
 MANAGER = '[cloud.manager]\nenabled = true\nimage = "example.com/manager:1"'
 pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.terraform,
     pytest.mark.timeout(1200),
 ]
 

@@ -28,7 +28,6 @@ KINDS = {
     kind["kind"]: kind for kind in yaml.safe_load(Path(__file__).with_name("custom-kinds.yaml").read_bytes())
 }
 START_SECONDS = 600
-pytestmark = [pytest.mark.slow, pytest.mark.terraform]
 
 
 @pytest.fixture(scope="module")

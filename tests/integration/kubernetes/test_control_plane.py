@@ -20,7 +20,6 @@ from kubernetes import client, dynamic
 
 NAMESPACE = "reference"
 """`manifests` substitutes this for every Terraform reference, including the namespace's name."""
-pytestmark = [pytest.mark.slow]
 
 
 @contextmanager

@@ -18,8 +18,6 @@ from kubernetes import client
 STACK = Path("cdktf.out/stacks/kubernetes-workload")
 INSTANCE = "app.kubernetes.io/instance"
 pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.terraform,
     pytest.mark.timeout(1800),
     pytest.mark.usefixtures("project"),
 ]

@@ -25,7 +25,7 @@ from aether_infra.operations.connection import open_access
 from aether_infra.remote.management_api import ApiError, ManagementApi
 
 pytestmark = [
-    pytest.mark.terraform,
+    pytest.mark.real,
     pytest.mark.skipif(not NODE_JAR, reason="needs AETHER_NODE_JAR"),
     pytest.mark.timeout(3000),
     pytest.mark.usefixtures("project"),

@@ -23,7 +23,7 @@ from real_terraform import TIMEOUT_SECONDS
 from aether_infra.cli.main import run
 from kubernetes import client
 
-pytestmark = [pytest.mark.terraform, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
 STATE = Path("terraform.shop-kubernetes-workload.tfstate")
 

@@ -17,7 +17,7 @@ from synthesis import synthesized_stacks
 from aether_infra.kubernetes import AetherWorkload, KubernetesProvider
 from kubernetes import client
 
-pytestmark = [pytest.mark.terraform, pytest.mark.timeout(1200)]
+pytestmark = pytest.mark.timeout(1200)
 IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-"
 Document = dict[str, Any]
 

@@ -15,7 +15,7 @@ from real_terraform import terraform
 from aether_infra.kubernetes import AetherWorkload, KubernetesProvider
 from kubernetes import client
 
-pytestmark = [pytest.mark.terraform, pytest.mark.timeout(1200)]
+pytestmark = pytest.mark.timeout(1200)
 KINDS = (
     "configmaps namespaces networkpolicies poddisruptionbudgets secrets serviceaccounts services statefulsets"
 )

@@ -11,8 +11,6 @@ import pytest
 from edits import Example
 from real_terraform import apply_and_check, terraform
 
-pytestmark = pytest.mark.terraform
-
 
 @pytest.mark.parametrize(
     ("example", "argument", "pinned", "older", "newer"),

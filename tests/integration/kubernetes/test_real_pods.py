@@ -25,7 +25,12 @@ from real_pods.cluster import IMAGE, PodCluster
 from real_pods.terminal import show, use_pod_cluster
 from real_terraform import TIMEOUT_SECONDS, assert_unchanged
 
-pytestmark = [pytest.mark.terraform, pytest.mark.timeout(3000), pytest.mark.usefixtures("project")]
+pytestmark = [
+    pytest.mark.emulated,
+    pytest.mark.real,
+    pytest.mark.timeout(3000),
+    pytest.mark.usefixtures("project"),
+]
 FILE = Path("aether.toml")
 FIRST, SECOND, LAST = (f"aether-node-{number}" for number in range(3))
 TRIAL = next(block for block in blocks(ROOT / "README.md", "console") if "--single-host" in block)

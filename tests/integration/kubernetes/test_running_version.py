@@ -14,7 +14,7 @@ from edits import Example
 from oracle_api import OracleApi
 from real_terraform import terraform
 
-pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(1200)]
+pytestmark = pytest.mark.timeout(1200)
 
 
 class Clusters(CloudApi):

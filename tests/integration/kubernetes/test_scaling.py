@@ -24,7 +24,7 @@ from real_pods.metrics import serve_metrics
 from real_pods.terminal import show, use_pod_cluster
 from real_terraform import TIMEOUT_SECONDS
 
-pytestmark = [pytest.mark.terraform, pytest.mark.weekly, pytest.mark.timeout(3000)]
+pytestmark = [pytest.mark.emulated, pytest.mark.real, pytest.mark.weekly, pytest.mark.timeout(3000)]
 FILE = Path("aether.toml")
 QUICK_CHECKS = (
     "cloud.health.interval_seconds=5",

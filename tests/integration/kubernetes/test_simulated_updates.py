@@ -17,7 +17,7 @@ from update_sequences import Config, Operator, generate_steps
 
 from aether_infra.kubernetes.constructs.rollout_gate import may_stop
 
-pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(2400)]
+pytestmark = pytest.mark.timeout(2400)
 both_controllers = pytest.mark.parametrize("controller", [old_controller, new_controller])
 STEPS = 6
 

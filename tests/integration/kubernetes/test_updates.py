@@ -15,7 +15,7 @@ from update_sequences import Config, Operator, generate_steps
 from aether_infra.kubernetes.constructs.resource import VERSION
 from kubernetes import client
 
-pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(2400)]
+pytestmark = pytest.mark.timeout(2400)
 CONTROLLERS = ("endpoint", "serviceaccount", "statefulset")
 SEQUENCES = (
     ("broken", "restart aether-node-0", "again"),

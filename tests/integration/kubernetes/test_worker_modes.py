@@ -24,7 +24,8 @@ from real_pods.terminal import show, use_pod_cluster
 from real_terraform import TIMEOUT_SECONDS, assert_unchanged
 
 pytestmark = [
-    pytest.mark.terraform,
+    pytest.mark.emulated,
+    pytest.mark.real,
     pytest.mark.weekly,
     pytest.mark.timeout(3000),
     pytest.mark.usefixtures("project"),

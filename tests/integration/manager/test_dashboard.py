@@ -10,7 +10,6 @@ from browser import Page, browser
 from servers import run_demo_manager
 
 KEY = "admin-key-of-the-test"
-pytestmark = pytest.mark.slow
 
 
 @pytest.fixture

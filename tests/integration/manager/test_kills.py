@@ -106,7 +106,6 @@ def manage(nodes: Any, journal: Path, port: int) -> None:
     asyncio.run(run_server(manager, ApiKeys(f"{KEY}:test::ADMIN"), f"127.0.0.1:{port}"))
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_survives_30_kills(tmp_path: Path) -> None:
     context, rng = multiprocessing.get_context("fork"), random.Random(1)  # noqa: S311 - reproducible

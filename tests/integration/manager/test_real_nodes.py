@@ -1,7 +1,7 @@
 """Runs the manager against real Aether nodes, and compares the demo's fake nodes with them.
 
 Set `AETHER_NODE_JAR` to aether-node.jar, and `AETHER_NODE_JAVA` to a `java` executable that can run it. Then run
-pytest with `-m slow`.
+pytest with `-m real`.
 """
 
 from __future__ import annotations
@@ -28,7 +28,10 @@ from aether_infra.manager.manager import RuntimeManager, create_manager
 from aether_infra.manager.operations import RejectedError, Timeouts
 
 JAR = os.environ.get("AETHER_NODE_JAR", "")
-pytestmark = pytest.mark.skipif(not JAR, reason="AETHER_NODE_JAR is not set: no real nodes")
+pytestmark = [
+    pytest.mark.real,
+    pytest.mark.skipif(not JAR, reason="AETHER_NODE_JAR is not set: no real nodes"),
+]
 CLUSTER = AetherCluster(name="real", core_nodes=3, min_nodes=3, max_nodes=5)
 TIMEOUTS = Timeouts(poll_seconds=1, drain_seconds=2, join_seconds=240)
 

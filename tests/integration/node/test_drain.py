@@ -10,7 +10,7 @@ from http.client import HTTPResponse
 from pathlib import Path
 
 import pytest
-from cluster_scenarios import NODE_RELEASE
+from cluster_scenarios import NEEDS_REAL_NODES
 from haproxy import read_response
 from servers import wait_for
 from single_node import KEY, Node, run_node
@@ -18,10 +18,7 @@ from single_node import KEY, Node, run_node
 from aether_infra.cluster.java import read_repair_agent
 from aether_infra.cluster.releases import DEFAULT_RELEASE
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif(NODE_RELEASE != DEFAULT_RELEASE, reason="needs a real 1.0.0-alpha in AETHER_NODE_JAR"),
-]
+pytestmark = [pytest.mark.real, NEEDS_REAL_NODES]
 
 
 @pytest.fixture

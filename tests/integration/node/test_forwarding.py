@@ -9,7 +9,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from cluster_scenarios import NODE_JAR, NODE_RELEASE
+from cluster_scenarios import NEEDS_REAL_NODES, NODE_JAR
 from kept_connections import KeptConnections
 from real_nodes import RealNodes
 from servers import wait_for
@@ -17,14 +17,9 @@ from single_node import DEMO_JAR, KEY, deploy_jar
 
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.java import read_repair_agent
-from aether_infra.cluster.releases import DEFAULT_RELEASE
 from aether_infra.manager.cloud import NodeSpec
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.timeout(1200),
-    pytest.mark.skipif(NODE_RELEASE != DEFAULT_RELEASE, reason="needs a real 1.0.0-alpha in AETHER_NODE_JAR"),
-]
+pytestmark = [pytest.mark.real, pytest.mark.timeout(1200), NEEDS_REAL_NODES]
 WORKER = 4
 
 

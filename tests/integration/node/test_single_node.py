@@ -12,19 +12,15 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from cluster_scenarios import NODE_JAR, NODE_RELEASE
+from cluster_scenarios import NEEDS_REAL_NODES, NODE_JAR
 from demo_types import rename_response
 from haproxy import read_response, run_haproxy
 from real_nodes import OPTIONS, find_java
 from single_node import DEMO_JAR, KEY, Node, run_node
 
 from aether_infra.applications.codec_tags import read_node_types
-from aether_infra.cluster.releases import DEFAULT_RELEASE
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif(NODE_RELEASE != DEFAULT_RELEASE, reason="needs a real 1.0.0-alpha in AETHER_NODE_JAR"),
-]
+pytestmark = [pytest.mark.real, NEEDS_REAL_NODES]
 needs_haproxy = pytest.mark.skipif(not shutil.which("haproxy"), reason="needs HAProxy")
 MIB = 2**20
 

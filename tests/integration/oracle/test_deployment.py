@@ -18,7 +18,7 @@ Synthesize = Callable[[str], dict[str, Any]]
 VM = re.sub("management_cidrs = .*\n", "", (ROOT / "apps/examples/oracle-vm.toml").read_text("utf-8"))
 VM += "max_nodes = 8\n"
 VM_EVENTS = r"(create|delete) instance(?:pool)? aether-vm-(.*)"
-pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(2400)]
+pytestmark = pytest.mark.timeout(2400)
 
 
 @pytest.fixture

@@ -7,13 +7,11 @@ import re
 from pathlib import Path
 from typing import Any
 
-import pytest
 from real_terraform import terraform
 
 OKE = '[cloud.oracle]\ncompartment_id = "ocid1.compartment.oc1..a"\ntenancy_id = "ocid1.tenancy.oc1..a"\n'
 
 
-@pytest.mark.terraform
 def test_a_pool_keeps_its_image_until_the_kubernetes_version_changes(synthesize: Any, tmp_path: Path) -> None:
     resources = synthesize(OKE)["oracle"]["resource"]
     pool = next(iter(resources["oci_containerengine_node_pool"].values()))

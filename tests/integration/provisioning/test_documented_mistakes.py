@@ -33,7 +33,7 @@ from aether_infra.operations.connection import open_access
 from aether_infra.operations.lock import hold_lock
 from aether_infra.output_directory import read_stack
 
-pytestmark = [pytest.mark.terraform, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 KEYS = {
     "name": "cluster.name",
     "core_nodes": "cluster.nodes",

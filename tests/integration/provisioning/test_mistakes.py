@@ -32,7 +32,7 @@ from aether_infra.operations.lock import OperationLock
 from aether_infra.provisioning.terraform import run_terraform
 from aether_infra.remote.tunnels import Tunnels
 
-pytestmark = [pytest.mark.terraform, pytest.mark.timeout(4500)]
+pytestmark = pytest.mark.timeout(4500)
 DEMO = Path(__file__).parents[3] / "applications/demo"
 COMMANDS = {
     "deploy": ["deploy", "--yes"],

@@ -34,7 +34,7 @@ from aether_infra.provisioning.terraform import stream_terraform
 from configs import weekly_except
 
 SECONDS = 2400
-pytestmark = [pytest.mark.terraform, pytest.mark.timeout(SECONDS)]
+pytestmark = pytest.mark.timeout(SECONDS)
 VERSIONS = json.loads(lzma.decompress(STACKS_FILE.read_bytes()))
 LAST_RELEASE = list(COMMITS)[-1]
 DISPOSABLE = re.compile(

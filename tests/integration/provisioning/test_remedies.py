@@ -23,7 +23,7 @@ from servers import reserve_port
 from aether_infra.output_directory import read_stack
 from configs import ROOT
 
-pytestmark = [pytest.mark.terraform, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 Steps: TypeAlias = Callable[[Operator], None]
 NEED_A_CLOUD = {"bastion_in_network", "infrastructure_state_lost", "wrong_account"}
 """No Kubernetes cluster gives these. `tests/provisioning/test_target.py` reaches them with fakes."""

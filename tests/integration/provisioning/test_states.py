@@ -19,7 +19,6 @@ from aether_infra.provisioning.stack import open_stacks
 from aether_infra.provisioning.state import fetch_state, parse_state
 from aether_infra.remote.executables import AccessError
 
-pytestmark = pytest.mark.terraform
 LOCAL = {"backend": {"local": {"path": "../../../shop.tfstate"}}}
 ENCRYPTION = """
 key_provider "pbkdf2" "test" { passphrase = "a passphrase for this test" }

@@ -11,16 +11,12 @@ from pathlib import Path
 
 import pytest
 from attrs import frozen
-from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE
+from cluster_scenarios import MARKS, NEEDS_REAL_NODES, NODE_JAR
 from compile_java import find_jdk
 
 from aether_infra.cluster.java import pack_agent, read_repair_agent
-from aether_infra.cluster.releases import DEFAULT_RELEASE
 
-pytestmark = [
-    *MARKS,
-    pytest.mark.skipif(NODE_RELEASE != DEFAULT_RELEASE, reason="needs a real 1.0.0-alpha in AETHER_NODE_JAR"),
-]
+pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
 ONLY_LOOPBACK = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
 PACKET_LOSS = "iptables --wait --append INPUT --match statistic --mode random --probability 0.05 --jump DROP"
 SLOW_LINK = "tc qdisc add dev lo root tbf rate 10mbit burst 64k latency 100ms"

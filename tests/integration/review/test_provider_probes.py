@@ -11,11 +11,9 @@ from real_terraform import find_mirror
 
 from aether_infra.review.provider_facts import facts_of
 
-pytestmark = pytest.mark.slow
 TOOL = Path(__file__).parents[3] / "tools/replacement_facts.py"
 
 
-@pytest.mark.terraform
 @pytest.mark.parametrize(
     ("source", "version", "type_"),
     [

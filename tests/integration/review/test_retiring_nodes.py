@@ -16,7 +16,6 @@ from stub_stack import stub_stack
 from configs import weekly_except
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("example", weekly_except(["aws", "aws-eks", "gcp-vm", "kubernetes"], COMPUTE_TYPES))
 def test_terraform_deletes_only_retired_core_nodes(example: str, run_terraform: Any, tmp_path: Path) -> None:
     three, five, retiring = map(Example(example).render, (THREE_NODES, FIVE_NODES, RETIRING))

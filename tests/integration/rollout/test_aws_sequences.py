@@ -13,7 +13,7 @@ from update_sequences import Operator, generate_steps
 
 from configs import weekly_except
 
-pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(3600)]
+pytestmark = pytest.mark.timeout(3600)
 RETRY = {"fargate": ["broken", "crash node-3", "again"], "ec2": ["interrupt node-2", "crash node-3", "again"]}
 """The first apply passes its check. Then ECS rolls the node back, or Terraform ends before it changes the node."""
 OVERRIDE = ["crash node-3", "override"]

@@ -11,7 +11,7 @@ from emulated_platform import run_platform
 from real_terraform import assert_unchanged
 from update_sequences import Config
 
-pytestmark = [pytest.mark.weekly, pytest.mark.terraform, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.weekly, pytest.mark.timeout(3600)]
 
 
 def test_the_override_gets_past_a_lost_zone_on_fargate(tmp_path: Path) -> None:

@@ -14,18 +14,14 @@ from pathlib import Path
 
 import database_manual
 import pytest
-from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps, write_stack
+from cluster_scenarios import MARKS, NEEDS_REAL_NODES, NODE_JAR, run_steps, write_stack
 from doc_pages import ROOT, blocks
 from service_steps import list_steps
 from steps import Step, Stress
 
 from aether_infra.aws.constructs.fargate import FargateCluster
-from aether_infra.cluster.releases import DEFAULT_RELEASE
 
-pytestmark = [
-    *MARKS,
-    pytest.mark.skipif(NODE_RELEASE != DEFAULT_RELEASE, reason="needs a real 1.0.0-alpha in AETHER_NODE_JAR"),
-]
+pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
 HERE = Path(__file__).parent
 TABLES = tomllib.loads((HERE / "tables.toml").read_text("utf-8"))
 

@@ -20,7 +20,7 @@ from real_terraform import EXAMPLES, assert_unchanged, find_mirror, terraform
 from aether_infra.review.plan import find_reachable
 from aether_infra.review.predict import Stack
 
-pytestmark = [pytest.mark.terraform, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 Document = dict[str, Any]
 FAKES = Path(__file__).parents[2] / "fakes"
 OTHER_SUBSCRIPTION = "11111111-2222-3333-4444-555555555555"

@@ -11,7 +11,6 @@ from real_terraform import find_mirror, terraform
 from team_stacks import PROVIDERS
 
 
-@pytest.mark.terraform
 @pytest.mark.parametrize("cloud", ["azure", "digitalocean", "gcp", "oracle"])
 def test_the_provider_accepts_the_composition(cloud: str, tmp_path: Path) -> None:
     source = PROVIDERS[cloud].source

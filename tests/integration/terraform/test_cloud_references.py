@@ -20,8 +20,6 @@ from aether_infra.oracle.constructs.instance import machine_settings
 from aether_infra.oracle.constructs.network import dns_label
 from aether_infra.terraform.strings import escape_template
 
-pytestmark = pytest.mark.terraform
-
 
 def add_variable(stack: TeamStack, value: Any) -> TerraformVariable:
     return TerraformVariable(stack, "given", default=value, sensitive=True)

@@ -20,7 +20,6 @@ from team_stacks import (
 from configs import weekly_except
 
 
-@pytest.mark.terraform
 @pytest.mark.parametrize("cloud", weekly_except(["kubernetes"], PROVIDERS))
 def test_terraform_validates_every_combination(cloud: str, tmp_path: Path) -> None:
     """Each stack is a module of one configuration, so that Terraform loads the provider's schema only once."""

@@ -15,8 +15,6 @@ from aether_infra.terraform import destroy_guard
 from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.protection import add_protection
 
-pytestmark = pytest.mark.terraform
-
 
 @pytest.mark.parametrize("name", ["terraform", pytest.param("tofu", marks=pytest.mark.weekly)])
 def test_a_destroy_needs_a_deployment_without_protection(

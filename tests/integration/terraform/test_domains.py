@@ -10,8 +10,6 @@ from typing import Any
 import pytest
 from cdktf import App, TerraformStack, TerraformVariable, Testing
 
-pytestmark = pytest.mark.terraform
-
 
 def declare_domain(cloud: str) -> Any:
     """A team's stack with a domain that is unknown until apply."""

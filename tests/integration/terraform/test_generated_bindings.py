@@ -15,7 +15,7 @@ from schema_check import problems
 
 from aether_infra.bindgen.__main__ import main
 
-pytestmark = [pytest.mark.terraform, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 TYPES = [
     "aws_autoscaling_group",

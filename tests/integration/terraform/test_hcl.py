@@ -6,11 +6,8 @@ import json
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from aether_infra.export.hcl import Writer
 
-pytestmark = pytest.mark.terraform
 ARGUMENTS = {
     "input": {"source": "github", "path": "../../../shared/data", "provider": "aws"},
     "triggers_replace": ["$${HOME}"],

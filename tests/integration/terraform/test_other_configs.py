@@ -14,7 +14,7 @@ from synthesis import synthesized_directories
 from aether_infra.clouds import load_config
 from configs import configs_of
 
-pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 
 
 def list_sources(stack: dict[str, Any]) -> list[str]:

@@ -24,9 +24,6 @@ from aether_infra import move_construct
 from aether_infra.terraform.pinning import pin_address_type
 from aether_infra.terraform.protection import add_protection
 
-pytestmark = pytest.mark.terraform
-
-
 Plan = Callable[..., str]
 
 

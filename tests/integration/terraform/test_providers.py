@@ -19,8 +19,6 @@ MIRROR = Path(os.environ.get("TF_PLUGIN_MIRROR") or "/nowhere")
 EXAMPLES = sorted((Path(__file__).parents[3] / "apps/examples").glob("*.toml"))
 IN_CI = {"aws", "azure-vm", "digitalocean", "gcp", "kubernetes", "oracle-vm"}
 
-pytestmark = [pytest.mark.slow, pytest.mark.terraform]
-
 
 def stacks() -> Iterator[Any]:
     """The stacks of every example. CI takes one example of each provider, and one cloud's workload."""

@@ -24,7 +24,6 @@ from aether_infra.terraform.arguments import one_per_zone, require_three
 from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.component import Component
 
-pytestmark = pytest.mark.terraform
 SECRET = "arn:aws:secretsmanager:eu-west-1:123456789012:secret:shop/db"  # noqa: S105 - a reference
 
 

@@ -23,7 +23,7 @@ from aether_infra import gcp, oracle
 from aether_infra.oracle.bindings.provider import OciProvider
 from configs import ROOT
 
-pytestmark = [pytest.mark.terraform, pytest.mark.weekly, pytest.mark.timeout(2400)]
+pytestmark = [pytest.mark.weekly, pytest.mark.timeout(2400)]
 
 COMPARTMENT = {"compartment_id": "ocid1.compartment.oc1..shop", "tenancy_id": "ocid1.tenancy.oc1..shop"}
 

@@ -13,8 +13,6 @@ from aether_infra.aws.config import AwsConfig
 from aether_infra.clouds import load_config_text
 from aether_infra.terraform.stack import ClusterStack
 
-pytestmark = pytest.mark.terraform
-
 
 def test_terraform_rejects_the_state_of_another_cluster(
     run_terraform: Any, tmp_path: Path, capfd: pytest.CaptureFixture[str]

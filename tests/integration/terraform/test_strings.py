@@ -13,8 +13,6 @@ import pytest
 from aether_infra.export.hcl import Writer
 from aether_infra.terraform.strings import encode_json
 
-pytestmark = pytest.mark.terraform
-
 NAME = 'a}b$ "quoted" ${'
 """The value of the token, which the strings below write as TOKEN."""
 TEXTS = {

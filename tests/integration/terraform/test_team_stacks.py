@@ -15,8 +15,6 @@ from real_terraform import drop_newer_arguments, find_mirror, terraform
 
 from aether_infra import aws, digitalocean, gcp, kubernetes
 
-pytestmark = pytest.mark.terraform
-
 IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
 SUBNETS = [f"subnet-0a1b2c3d4e5f6001{number}" for number in range(3)]
 

@@ -14,8 +14,6 @@ from cdktf import Testing, Token
 from real_terraform import find_mirror, terraform
 from team_stacks import TeamStack
 
-pytestmark = pytest.mark.terraform
-
 AWKWARD = 'it\'s "${x}" $(HOME) \\n é'
 ENVIRONMENT = {"GREETING": AWKWARD, "REGION": "overridden"}
 SECRET = "arn:aws:secretsmanager:eu-west-1:123456789012:secret:database"  # noqa: S105 - only a reference

@@ -42,8 +42,6 @@ RELEASED, OLDER = VERSIONS["0.1.0"], VERSIONS["7788614"]
 RELEASES = [version for version in VERSIONS if version != "7788614"]
 IN_CI = {"0.1.0", *[version for version in RELEASES if version != __version__][-1:]}
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.parametrize(
     ("version", "example"),
@@ -112,14 +110,12 @@ def plan(run_terraform: Any, tmp_path: Path) -> Callable[[Any, Any], str]:
     return run
 
 
-@pytest.mark.terraform
 def test_terraform_accepts_a_state_of_version_0_1_0(plan: Callable[[Any, Any], str]) -> None:
     example = RELEASED["aws-production"]
     new = synthesized_stacks(example["config"])
     assert "terraform_data.protected" in plan(example["stacks"]["aws"], new["aws"])
 
 
-@pytest.mark.terraform
 def test_terraform_rejects_a_destructive_change_during_an_upgrade(
     plan: Callable[[Any, Any], str], capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -130,7 +126,6 @@ def test_terraform_rejects_a_destructive_change_during_an_upgrade(
     assert "Instance cannot be destroyed" in capfd.readouterr().err
 
 
-@pytest.mark.terraform
 def test_terraform_rejects_a_legacy_state(
     plan: Callable[[Any, Any], str], capfd: pytest.CaptureFixture[str]
 ) -> None:

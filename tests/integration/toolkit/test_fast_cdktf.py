@@ -11,8 +11,6 @@ from typing import Any
 
 import pytest
 
-pytestmark = pytest.mark.slow
-
 STACK = """
 import datetime, json, os, sys
 import aether_infra

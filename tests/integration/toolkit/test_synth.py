@@ -15,8 +15,6 @@ from aether_infra import app
 from aether_infra.clouds import load_config_text
 from aether_infra.synth import synthesize
 
-pytestmark = pytest.mark.slow
-
 ROOT = Path(__file__).parents[3]
 AWS = '[cluster]\nname = "{0}"\n[cloud.aws]\nregion = "eu-west-1"\n'
 

@@ -28,8 +28,6 @@ from aether_infra.review.predict import predict_plans
 from aether_infra.synth import synthesize as write_stacks
 from configs import BASIC_EXAMPLES, CONFIGS, weekly_except
 
-pytestmark = pytest.mark.slow
-
 ROOT = Path(__file__).parents[3]
 SEARCH_PATH = f"{os.environ['PATH']}:{ROOT}/.environments/cdktn/node_modules/.bin"
 RENDER = """
@@ -222,7 +220,6 @@ def test_every_patch_applies(toolkit: str, tmp_path: Path) -> None:
     assert not unused
 
 
-@pytest.mark.terraform
 def test_opentofu_accepts_the_stack(tmp_path: Path) -> None:
     tofu = shutil.which("tofu") or pytest.skip("there is no tofu")
     providers = next(Path(find_mirror("hashicorp/aws")).glob("*/hashicorp/aws"))

@@ -32,7 +32,7 @@ from vm_services import SECRETS
 
 from aether_infra.cluster.cluster import AetherCluster, frozen_supervisor
 
-pytestmark = [NEEDS_GUESTS, pytest.mark.terraform, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.emulated, pytest.mark.real, NEEDS_GUESTS, pytest.mark.timeout(3600)]
 
 CLOUD_LOGS = ("aws", "gcp")
 """The clouds where Docker sends the node's output to a log service."""

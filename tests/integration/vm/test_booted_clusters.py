@@ -22,9 +22,9 @@ from guests.seeds import CLUSTER, SUBNET
 from configs import ROOT
 
 pytestmark = [
+    pytest.mark.real,
     pytest.mark.skipif(not NODE_JAR, reason="needs a real node in AETHER_NODE_JAR"),
     NEEDS_GUESTS,
-    pytest.mark.terraform,
     pytest.mark.timeout(3600),
 ]
 

@@ -16,7 +16,7 @@ from real_terraform import find_mirror, terraform
 
 from configs import ROOT
 
-pytestmark = [pytest.mark.slow, pytest.mark.terraform, pytest.mark.timeout(1200)]
+pytestmark = pytest.mark.timeout(1200)
 
 ORACLE = """\
 cloud.image = "ghcr.io/acme/aether-node:1.0.0-alpha"

@@ -17,7 +17,6 @@ from aether_infra.digitalocean.constructs.user_data import MAX_MANAGED_BYTES
 from aether_infra.oracle.constructs.node_pool import newest
 from configs import ROOT
 
-pytestmark = pytest.mark.terraform
 VM = """\
 cloud.image = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
 [cloud.oracle]
