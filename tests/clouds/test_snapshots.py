@@ -12,7 +12,16 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from snapshot_format import Lines, format_diff, format_stack, rename_cluster, stack_lines
+from snapshot_format import (
+    Lines,
+    format_diff,
+    format_stack,
+    hide_digests,
+    list_digests,
+    list_supervisors,
+    rename_cluster,
+    stack_lines,
+)
 from syrupy.assertion import SnapshotAssertion
 from syrupy.extensions.single_file import SingleFileSnapshotExtension, WriteMode
 
@@ -47,16 +56,26 @@ def test_snapshot(
             other, other_stack = "kubernetes", "kubernetes-workload"
         if other == name:
             yield f"# {stack}"
-            yield from format_stack(lines(name, stack))
+            yield from format_stack(hide_digests(lines(name, stack)))
             return
         yield f"# {stack}: differences from {other_stack} of {other}.toml"
         yield from format_diff(
-            rename_cluster(lines(name, stack), config.cluster.name),
-            rename_cluster(lines(other, other_stack), load_config(CONFIGS[other]).cluster.name),
+            rename_cluster(hide_digests(lines(name, stack)), config.cluster.name),
+            rename_cluster(hide_digests(lines(other, other_stack)), load_config(CONFIGS[other]).cluster.name),
         )
 
     text = "".join(f"{line}\n" for stack in synthesize(CONFIGS[name]) for line in describe(stack))
     assert text == snapshot(extension_class=TextFile)
+
+
+@pytest.mark.further
+def test_digests(synthesize, lines, snapshot) -> None:
+    """The only snapshot that depends on the supervisor's code. A changed line means that nodes restart."""
+    digests = list_supervisors()
+    for name, path in sorted(CONFIGS.items()):
+        for stack in synthesize(path):
+            digests += [f"{name}: {line}" for line in list_digests(lines(name, stack))]
+    assert "".join(f"{line}\n" for line in digests) == snapshot(extension_class=TextFile)
 
 
 def test_a_one_byte_change_in_user_data_changes_the_snapshot() -> None:
@@ -64,4 +83,4 @@ def test_a_one_byte_change_in_user_data_changes_the_snapshot() -> None:
         stack_lines({"resource": {"aws_instance": {"node-1": {"user_data": f"#cloud-config\n{text}"}}}})
         for text in ('{"runcmd": []}', '{"runcmd":[]}')
     )
-    assert list(format_diff(new, old))
+    assert list(list_digests(new)) != list(list_digests(old))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from base64 import b64decode, b64encode
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from difflib import SequenceMatcher
@@ -85,6 +86,8 @@ SOURCES = _sources()
 ESCAPED_SUPERVISOR = re.compile(
     r"(?s)AETHER_INFRA_REPAIRS=[\w+/=]+|AETHER_INFRA_ENVIRONMENT=.*?/supervisor\.sh"
 )
+SCRIPT_DIGEST = re.compile(r'(?<=")[0-9a-f]{64}\b|(?<=<sha256 )\w+|(?:(?<=\.sh )|(?<=-q \^))[0-9a-f]{16}\b')
+"""A digest that can depend on the supervisor: of a pod's command, of user data, or of a stored script."""
 BASE64_SCRIPT = b64encode(b"#!/bin/").decode()[:8]
 
 
@@ -118,6 +121,26 @@ def stack_lines(stack: Mapping[str, Any]) -> Lines:
         else:
             found[block] = list(_lines("", content))
     return found
+
+
+def hide_digests(lines: Lines) -> Lines:
+    """The lines without what `list_digests` finds."""
+    return {address: [SCRIPT_DIGEST.sub("…", line) for line in each] for address, each in lines.items()}
+
+
+def list_digests(lines: Lines) -> Iterator[str]:
+    """A line for each block that has digests of scripts."""
+    for address, each in lines.items():
+        if digests := SCRIPT_DIGEST.findall("\n".join(each)):
+            yield " ".join([address, *(digest[:12] for digest in digests)])
+
+
+def list_supervisors() -> list[str]:
+    """A line for each placeholder, with one digest for all of its variants."""
+    sources = defaultdict(str)
+    for source, name in _supervisors().items():
+        sources[name] += source
+    return [f"{name} {_digest(source)}" for name, source in sorted(sources.items())]
 
 
 def _name_supervisor(value: Any) -> Any:
