@@ -125,6 +125,12 @@ def test_links_keep_one_file_for_each_jar(lab, tmp_path):
     assert lab.run("Reads", without="links", **settings) == {"files": 26, "wrong": 0}
 
 
+def test_loaders_keep_no_jar_open(lab, tmp_path):
+    settings = {"java.io.tmpdir": tmp_path}
+    assert lab.run("Dependencies", **settings) == {"dependencies": 10, "open_jars": 0}
+    assert lab.run("Dependencies", without="loaders", **settings) == {"dependencies": 10, "open_jars": 10}
+
+
 def test_frames_carry_more_than_1_mib(lab):
     assert lab.run("LargeMessage") == {"lost": 0}
     assert lab.run("LargeMessage", without="frames", seconds=5) == {"lost": 2}

@@ -10,7 +10,7 @@ import java.util.List;
  */
 public final class Repairs {
     static final List<String> NAMES =
-        List.of("promise", "local", "state", "chunks", "cache", "links", "buffers", "window", "queue", "frames", "drain", "forward");
+        List.of("promise", "local", "state", "chunks", "cache", "links", "loaders", "buffers", "window", "queue", "frames", "drain", "forward");
 
     private static final String PROMISE = "org/pragmatica/lang/PromiseImpl";
     private static final String AETHER = "org/pragmatica/aether/";
@@ -62,6 +62,8 @@ public final class Repairs {
             // A node caches the chunks of its uploads, and evicts none. Once the cache is full, each upload hangs.
             case "cache" -> patcher.replaceConstant(AETHER + "node/StorageFactory", 256L * MIB, Long.MAX_VALUE);
             case "links" -> patcher.redirect(AETHER + "repository/BuiltinRepository", "Path.toUri", 1, "JarLinks.share");
+            case "loaders" ->
+                patcher.redirect(AETHER + "slice/dependency/DependencyFile", "ClassLoader.getResourceAsStream", 1, "Loaders.readUncached");
             case "buffers" -> {
                 patcher.redirect(SERVER, "Bootstrap.handler", 1, "Transfers.configureSocket");
                 patcher.redirect(CLIENT, "Bootstrap.handler", 1, "Transfers.configureSocket");
