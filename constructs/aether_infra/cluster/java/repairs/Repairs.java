@@ -10,7 +10,7 @@ import java.util.List;
  */
 public final class Repairs {
     static final List<String> NAMES =
-        List.of("promise", "local", "state", "chunks", "cache", "links", "loaders", "buffers", "window", "queue", "frames", "drain", "forward");
+        List.of("promise", "local", "state", "chunks", "cache", "links", "loaders", "buffers", "window", "queue", "frames", "drain");
 
     private static final String PROMISE = "org/pragmatica/lang/PromiseImpl";
     private static final String AETHER = "org/pragmatica/aether/";
@@ -23,7 +23,6 @@ public final class Repairs {
     private static final String SERVER_STREAM = SERVER + "$ServerStreamInitializer";
     private static final String CLIENT_STREAM = CLIENT + "$1";
     private static final String HTTP = "org/pragmatica/http/server/NettyHttpServer$";
-    private static final String ROUTER = "org/pragmatica/messaging/MessageRouter$DelegateRouter$DelegateRouterImpl";
     private static final int MIB = 1 << 20;
 
     public static void installAll(Instrumentation jvm) {
@@ -90,10 +89,6 @@ public final class Repairs {
                 patcher.redirect(HTTP + "HttpRequestHandler", "BiConsumer.accept", 1, "Drain.receive");
                 patcher.redirect(HTTP + "NettyResponseWriter", "ChannelHandlerContext.writeAndFlush", 1, "Drain.respond");
                 patcher.redirect(AETHER + "Main", "AetherNode.stop", 1, "Drain.stop");
-            }
-            case "forward" -> {
-                patcher.redirect(AETHER + "node/AetherNode$1aetherNode", "MessageRouter$DelegateRouter.quiesce", 1, "Forwarding.quiesce");
-                patcher.redirect(ROUTER, "MessageRouter.route", 1, "Forwarding.route");
             }
             default -> throw new IllegalArgumentException(name);
         }
