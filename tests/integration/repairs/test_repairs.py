@@ -70,7 +70,7 @@ def test_promise_runs_every_callback_once(lab):
 
 
 def test_local_calls_need_no_peer_and_keep_their_timeout_and_metrics(lab):
-    repaired = lab.run("Calls")
+    repaired = lab.run("Calls", late_seconds=35)  # The caller's own stop has needed a second write.
     assert (repaired["failed"], repaired["failed_after_stop"]) == (0, 0)
     for figure in ("slow_timed_out", "counted_successes", "counted_failures"):
         assert repaired[figure] == repaired["calls"]

@@ -48,7 +48,7 @@ final class Calls implements Callable<Map<String, Number>> {
             self, network, registry, handler, null, null, TIMEOUT_MILLIS, 60_000, deployments, ObservabilityInterceptor.noOp());
     }
 
-    public Map<String, Number> call() {
+    public Map<String, Number> call() throws InterruptedException {
         Slice slice = () -> List.of(new SliceMethod<>(METHOD, Calls::respond, TYPE, TYPE));
         var codec = NodeCodecs.nodeCodecs(FrameworkCodecs.frameworkCodecs());
         handler.registerSlice(SLICE, DefaultSliceBridge.defaultSliceBridge(SLICE, slice, codec));
@@ -65,6 +65,7 @@ final class Calls implements Callable<Map<String, Number>> {
             registry.unregisterEndpoint(new EndpointKey(SLICE, METHOD, node));
         }
         handler.unregisterSlice(SLICE);
+        Thread.sleep(1000L * Integer.getInteger("late_seconds", 0));
         figures.put("failed_after_stop", countFailures("quick"));
         return figures;
     }
