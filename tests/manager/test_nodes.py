@@ -18,16 +18,12 @@ from fake_node_apis.server import FakeDeployment
 from aether_infra.cluster.tags import node_tags
 from aether_infra.manager.cloud import CloudError, DnsRecord, NoCapacityError, Node, NodeSpec
 
+pytestmark = pytest.mark.further  # each cloud's SDK takes seconds to import
+
 ROOT = Path(__file__).parents[2]
 
 
-# Each cloud's SDK takes seconds to import.
-@pytest.fixture(
-    scope="module",
-    params=[
-        pytest.param(name, marks=pytest.mark.further if index else ()) for index, name in enumerate(PROVIDERS)
-    ],
-)
+@pytest.fixture(scope="module", params=PROVIDERS)
 def fake(request: pytest.FixtureRequest) -> Iterator[FakeDeployment]:
     with open_deployment(request.param) as opened:
         yield opened

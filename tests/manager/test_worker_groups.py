@@ -61,6 +61,7 @@ def test_empties_the_auto_scaling_group() -> None:
         assert terminate_core_node_then_worker(fake, read_size) == [2, 0]
 
 
+@pytest.mark.further  # Google's SDK takes ten seconds to compile
 def test_empties_the_managed_instance_group() -> None:
     with open_deployment("gcp") as fake:
         for zone in fake.zones:
