@@ -134,3 +134,8 @@ def test_loaders_keep_no_jar_open(lab, tmp_path):
 def test_frames_carry_more_than_1_mib(lab):
     assert lab.run("LargeMessage") == {"lost": 0}
     assert lab.run("LargeMessage", without="frames", seconds=5) == {"lost": 2}
+
+
+def test_migrations_run_once_for_a_repeated_request(lab):
+    assert lab.run("RepeatedMigration") == {"runs": 1, "next_runs": 1}
+    assert lab.run("RepeatedMigration", without="migrations")["runs"] == 2

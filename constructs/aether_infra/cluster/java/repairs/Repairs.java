@@ -10,7 +10,8 @@ import java.util.List;
  */
 public final class Repairs {
     static final List<String> NAMES =
-        List.of("promise", "local", "state", "chunks", "cache", "links", "loaders", "buffers", "window", "queue", "frames", "drain");
+        List.of("promise", "local", "state", "chunks", "cache", "links", "loaders", "buffers", "window", "queue", "frames", "drain",
+            "migrations");
 
     private static final String PROMISE = "org/pragmatica/lang/PromiseImpl";
     private static final String AETHER = "org/pragmatica/aether/";
@@ -89,6 +90,10 @@ public final class Repairs {
                 patcher.redirect(HTTP + "HttpRequestHandler", "BiConsumer.accept", 1, "Drain.receive");
                 patcher.redirect(HTTP + "NettyResponseWriter", "ChannelHandlerContext.writeAndFlush", 1, "Drain.respond");
                 patcher.redirect(AETHER + "Main", "AetherNode.stop", 1, "Drain.stop");
+            }
+            case "migrations" -> {
+                final String service = "SchemaOrchestratorServiceInstance";
+                patcher.redirect(AETHER + "deployment/schema/" + service, service + ".executeMigrationFlow", 1, "Migrations.runOnce");
             }
             default -> throw new IllegalArgumentException(name);
         }
