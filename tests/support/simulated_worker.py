@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import math
-import os
 import re
 import shutil
 import subprocess
@@ -15,7 +14,7 @@ from urllib.parse import urlsplit
 
 from application_api import RefusedError
 from faulty_aether import FaultyCluster
-from simulation import Simulation
+from simulation import SHELL_PATH, Simulation, send_reply
 
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.supervisor import STANDALONE_SCRIPTS, render_supervisor
@@ -25,7 +24,7 @@ exec 3>&1 4<&0 >/dev/null
 if command -v mawk >/dev/null; then awk() { mawk "$@"; }; fi
 call() {
     { printf '%s\t' "$@" && echo; } >&3
-    read -r call_status call_body <&4
+    read -r call_status <&4 && . /tmp/reply
     if [ "$call_body" = FILE ]; then cat /tmp/response; else printf %s "$call_body"; fi
     return "$call_status"
 }
@@ -134,7 +133,7 @@ class SimulatedWorker:
             ["sh", self.tmp / "supervisor.sh", commands],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
-            env=environment | {"PATH": os.environ["PATH"]},
+            env=environment | {"PATH": SHELL_PATH},
             text=True,
         )
         shell.stdout.readline()
@@ -145,7 +144,7 @@ class SimulatedWorker:
         """Run a part until its next pause, and return the length of that."""
         response = "0"
         while True:
-            print(response, file=shell.stdin, flush=True)
+            send_reply(shell, self.tmp, response)
             kind, *arguments, _ = shell.stdout.readline().split("\t")
             if kind == "PAUSE":
                 return float(arguments[0])

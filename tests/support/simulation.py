@@ -11,6 +11,7 @@ import json
 import os
 import random
 import re
+import shlex
 import shutil
 import subprocess
 import threading
@@ -48,13 +49,15 @@ STEP_SECONDS = 0.25
 ROUND_SECONDS = 2
 REPORT_SECONDS = 15
 LATENCY_SECONDS = 0.02
+SHELL_PATH = os.pathsep.join([os.defpath, os.environ["PATH"]])
+"""Each subshell searches for its commands again."""
 HOOKS = r"""
 exec 3>&1 4<&0
 # The nodes' image has mawk, which also starts faster than gawk.
 if command -v mawk >/dev/null; then awk() { mawk "$@"; }; fi
 call() {
     printf '%s\t%s\t%s\n' "$1" "$2" "$3" >&3
-    read -r call_status call_body <&4
+    read -r call_status <&4 && . /tmp/reply
     printf %s "$call_body"
     return "$call_status"
 }
@@ -85,6 +88,15 @@ while read -r NOW NODE_ID job members <&4; do
     call DONE "$is_changing"
 done
 """
+
+
+def send_reply(shell: subprocess.Popen[str], tmp: Path, response: str) -> None:
+    """Complete a `call` with `STATUS BODY`. The body is in a file, because a shell reads a pipe byte by byte."""
+    status, _, body = response.partition(" ")
+    path = tmp / "reply"
+    path.unlink(missing_ok=True)  # ext4 would flush a file that is overwritten
+    path.write_text(f"call_body={shlex.quote(body)}")
+    print(status, file=shell.stdin, flush=True)
 
 
 class Killed(BaseException):
@@ -302,14 +314,14 @@ class Simulation:
                 with suppress(ApiError):
                     content = body.replace("|", "\n").encode()
                     response = f"0 {self._request(cluster.leader, method, path, content).decode()}"
-            print(response, file=shell.stdin, flush=True)
+            send_reply(shell, self.directory, response)
 
     def _start_shell(self) -> subprocess.Popen[str]:
         functions = render_supervisor(FIXED_ID_SCRIPTS[:-1], ALPHA)
         script = self.directory / "supervisor.sh"
-        script.write_text(re.sub("/(tmp|data)/", f"{self.directory}/", functions) + HOOKS)
+        script.write_text(re.sub("/(tmp|data)/", f"{self.directory}/", functions + HOOKS))
         environment = {
-            "PATH": os.environ["PATH"],
+            "PATH": SHELL_PATH,
             "FLAGS": str(self.directory / "flags"),
             "INTERVAL_SECONDS": "10",
             "NODE_ID": self.cluster.leader,
