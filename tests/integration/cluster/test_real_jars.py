@@ -16,7 +16,7 @@ from steps import Restart, Roll, Step, Stress
 
 pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
 WITHOUT_REPAIRS = "0.11.0"
-# The heap is the smallest for which the CLI accepts 32 MiB. The optimizing compiler would take most of the host's CPU.
+# The heap is the smallest for which the CLI accepts 32 MiB.
 WRITE_STACK = """
 import pathlib, sys
 from aether_infra import HealthCheck
@@ -24,7 +24,7 @@ from aether_infra.aws import FargateCluster
 from cluster_scenarios import NEEDS_REAL_NODES, write_stack
 
 write_stack(
-    FargateCluster, pathlib.Path(sys.argv[1]), heap_mib=512, java_options="-XX:TieredStopAtLevel=1",
+    FargateCluster, pathlib.Path(sys.argv[1]), heap_mib=512,
     worker_mode="standalone", max_nodes=4, health=HealthCheck(interval_seconds=5, timeout_seconds=4),
 )
 """
