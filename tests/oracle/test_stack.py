@@ -176,6 +176,7 @@ def test_vault_generates_the_keys(synthesize: Synthesize) -> None:
         "machine",
         "supervisor-2",
         "supervisor-3",
+        "supervisor-4",
         "supervisor",
     ]
     secrets = [each for each in secrets if each not in programs]
