@@ -118,8 +118,8 @@ STANDALONE_SCRIPTS: Final = (
     "start-worker.sh",
 )
 """The supervisor of a standalone worker. No other one contains the agent that lets a node vote alone."""
-PROXY_SCRIPT: Final = "run-proxy.sh"
-"""The script that only a cluster with `max_concurrent_requests` needs."""
+PROXY_SCRIPTS: Final = ("proxy-timeouts.sh", "run-proxy.sh")
+"""The scripts that only a cluster with `max_concurrent_requests` needs."""
 ROLE_SCRIPTS: Final[Mapping[Role, tuple[str, ...]]] = {
     "core": (
         "blueprints.sh",
@@ -156,7 +156,7 @@ def read_source(name: str) -> str:
 def add_proxy_script(names: tuple[str, ...]) -> tuple[str, ...]:
     """The scripts of a supervisor that also runs the proxy."""
     *functions, main = names
-    return (*functions, PROXY_SCRIPT, main)
+    return (*functions, *PROXY_SCRIPTS, main)
 
 
 def select_role_scripts(names: tuple[str, ...], role: Role) -> tuple[str, ...]:
