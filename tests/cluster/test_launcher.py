@@ -57,12 +57,13 @@ def list_functions(source: str) -> set[str]:
 
 @pytest.mark.parametrize("role", ROLE_SCRIPTS)
 @pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
-def test_a_role_calls_no_function_that_it_lacks(release, role) -> None:
-    """Nor does a cluster without the proxy, or outside Kubernetes."""
-    source = supervisor_source(AetherCluster(name="shop", release=release), role)
+@pytest.mark.parametrize("limit", [1, None], ids=["pod with the proxy", "neither"])
+def test_a_role_calls_no_function_that_it_lacks(release, role, limit) -> None:
+    cluster = AetherCluster(name="shop", release=release, max_concurrent_requests=limit)
+    source = supervisor_source(cluster, role, on_kubernetes=bool(limit))
     with_proxy = AetherCluster(name="shop", release=release, max_concurrent_requests=1)
     missing = list_functions(supervisor_source(with_proxy, on_kubernetes=True)) - list_functions(source)
-    assert missing
+    assert bool(missing) == (release.restart_policy.is_rolling or not limit)
     for_others = {"core": 'if [ "$is_core" = no ]', "worker": 'if [ "$is_core" = yes ]'}[role]
     for line in source.splitlines():
         calls = missing.intersection(re.findall(r"\w+\b(?!\[)", line))  # not the arrays of awk
