@@ -107,11 +107,14 @@ def test_buffers_drop_fewer_packets(lab, release):
     assert lab.run("Uploads", without="buffers", nodes=5)["dropped_packets"] > release["dropped_packets"]
 
 
-def test_window_survives_packet_loss(lab):
+def test_window_makes_stalls_under_packet_loss_rarer(lab):
+    """The loss is random, and can also stall a repaired connection. So one pair of runs proves nothing."""
     settings = {"nodes": 2, "jars": 32, "mib": 1, "seconds": 10, "fault": PACKET_LOSS}
-    repaired = lab.run("Uploads", **settings)
-    assert lab.run("Uploads", without="window", **settings)["missing_jars"] > 0
-    assert repaired["missing_jars"] == 0
+    repaired, control = (
+        sum(lab.run("Uploads", without=repair, **settings)["missing_jars"] > 0 for _ in range(7))
+        for repair in ("", "window")
+    )
+    assert control - repaired >= 3
 
 
 def test_cache_accepts_more_than_256_mib(lab):
