@@ -235,6 +235,7 @@ def test_all_pods_start_and_a_second_plan_is_empty(
     text = re.sub(
         r"(?m)^(\[kubernetes\]|namespace = ).*$", "", (EXAMPLES / f"{example}.toml").read_text("utf-8")
     )
+    text = re.sub(r"(?m)^nodes = \d", f"nodes = {core_nodes}", text)
     stacks = synthesize(f'{text}\n[kubernetes]\nnamespace = "{example}"')
     workload = deepcopy(stacks[f"{cloud}-workload"])
 
