@@ -132,5 +132,10 @@ def _quote(text: str) -> str:
 
 @lru_cache(maxsize=256)  # every node has the same scripts
 def _escape(text: str) -> str:
-    """Escape literal text for a quoted template, including a trailing `$` or `%` that a token may follow."""
-    return re.sub(r"[$%](?![^{])", lambda found: f"\\u{ord(found[0]):04x}", quote(text))
+    """Escape literal text for a quoted template, including a trailing `$` or `%` that a token may follow.
+
+    In a script, all of them are escaped. Terraform splits a string at each, and joins the parts in quadratic time
+    (`meldConsecutiveStringLiterals` in HCL). It parses a string of a JSON file again whenever it reads that argument.
+    """
+    pattern = "[$%]" if len(text) > LONG_TEXT else r"[$%](?![^{])"
+    return re.sub(pattern, lambda found: f"\\u{ord(found[0]):04x}", quote(text))

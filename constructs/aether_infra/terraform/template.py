@@ -7,6 +7,7 @@ import re
 from typing import Any, Final
 
 START: Final = re.compile(r"\$\$\{|%%\{|[$%]\{")
+QUOTED_LITERAL: Final = re.compile(r'(?:[^"\\$%]+|\\.)+', re.DOTALL)
 MARK: Final = "/*}*/"
 """The comment that starts our expressions. `strings.py` explains why."""
 ESCAPES: Final = str.maketrans(
@@ -50,8 +51,8 @@ def end_of_quotes(text: str, index: int) -> int:
     """The index after the closing quote of the template whose opening quote is at `index`."""
     index += 1
     while index < len(text) and text[index] != '"':
-        if text[index] == "\\":
-            index += 2
+        if literal := QUOTED_LITERAL.match(text, index):
+            index = literal.end()
         elif match := START.match(text, index):
             index = match.end() if len(match[0]) > len("${") else end_of_expression(text, match.end())
         else:
