@@ -1,36 +1,42 @@
-"""A pytest plugin that runs the tests of `tests/selection.toml`: each group in one worker, in the listed order."""
+"""A pytest plugin that runs the tests of `tests/selection.toml` in the listed order, a few at a time."""
 
 from __future__ import annotations
 
+import fcntl
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
-from xdist.scheduler import LoadScopeScheduling
+from cpu_priority import prioritized_session
 
-GROUPS = tomllib.loads((Path(__file__).parents[1] / "selection.toml").read_text("utf-8"))
-GROUP_BY_TEST = {test: group for group, tests in GROUPS.items() for test in tests}
-
-
-class GroupScheduling(LoadScopeScheduling):
-    """With pytest 9.2, `--dist loadgroup` of pytest-xdist 3.8 ignores the groups."""
-
-    def _split_scope(self, nodeid: str) -> str:
-        return GROUP_BY_TEST[nodeid]
+FILE = Path(__file__).parents[1] / "selection.toml"
+SELECTION = tomllib.loads(FILE.read_text("utf-8"))
+TESTS = [*SELECTION["together"], *SELECTION["alone"]]
 
 
 def pytest_load_initial_conftests(args: list[str]) -> None:
     """The last value of an option counts, and the arguments include the default `-m` of `pyproject.toml`."""
-    args[:] = [f"--numprocesses={len(GROUPS)}", *args, "-m", "", *GROUP_BY_TEST]
+    args[:] = [f"--numprocesses={SELECTION['processes']}", "--maxschedchunk=1", *args, "-m", "", *TESTS]
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> Iterator[None]:
     yield
-    items.sort(key=lambda item: list(GROUP_BY_TEST).index(item.nodeid))
+    items.sort(key=lambda item: TESTS.index(item.nodeid))
 
 
-def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> GroupScheduling:
-    return GroupScheduling(config, log)
+@pytest.hookimpl(wrapper=True)
+def pytest_runtestloop(session: pytest.Session) -> Iterator[None]:
+    """Otherwise, the nodes of one test starve the Kubernetes control plane and the CLI of another."""
+    if hasattr(session.config, "workerinput") or session.config.option.collectonly:
+        return (yield)
+    with prioritized_session():
+        return (yield)
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)  # before the test's timeout begins
+def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
+    with FILE.open("rb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX if item.nodeid in SELECTION["alone"] else fcntl.LOCK_SH)
+        return (yield)

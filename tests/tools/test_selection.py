@@ -4,7 +4,7 @@ import subprocess
 import sys
 
 import pytest
-from selection import GROUP_BY_TEST
+from selection import TESTS
 
 from configs import ROOT
 
@@ -13,4 +13,4 @@ from configs import ROOT
 def test_exactly_the_listed_tests_run_in_their_order():
     command = [sys.executable, "-m", "pytest", "-p", "selection", "-n0", "--collect-only", "--quiet"]
     output = subprocess.check_output(command, cwd=ROOT, text=True, timeout=500)
-    assert [line for line in output.splitlines() if "::" in line] == list(GROUP_BY_TEST)
+    assert [line for line in output.splitlines() if "::" in line] == TESTS

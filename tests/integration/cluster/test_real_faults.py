@@ -34,8 +34,13 @@ def measure(faults, logs):
     return {fault: dict(zip(columns, row, strict=True)) for fault, row in zip(faults, rows, strict=True)}
 
 
-def test_each_fault_is_reported_and_none_gets_worse(subtests, tmp_path):
-    for fault, row in measure(["kill-watcher", *ALERTS], tmp_path).items():
+@pytest.mark.parametrize(
+    "faults",
+    [["kill-watcher", "hung-data", "full-tmp", "no-dns"], ["overload-promise"]],
+    ids=["outages", "overload"],
+)
+def test_each_fault_is_reported_and_none_gets_worse(subtests, tmp_path, faults):
+    for fault, row in measure(faults, tmp_path).items():
         with subtests.test(fault):
             assert not row["healthy"].startswith("not"), row
             if fault in ALERTS:
