@@ -81,7 +81,7 @@ def find_rejections(api: str, command: str, path: str, body: Document) -> Iterat
     resources, text = dict(RESOURCES), json.dumps(body)
     if f"{api}.googleapis.com" not in SERVICES and command != "GET":
         yield f"SERVICE_DISABLED: {api}"
-    for name, domain in re.findall(r"([\w-]+)@([\w-]+)\.iam\.gserviceaccount\.com", text):
+    for name, domain in re.findall(r"(?<![\w-])([\w-]+)@([\w-]+)\.iam\.gserviceaccount\.com", text):
         account = f"projects/{domain}/serviceAccounts/{name}@{domain}.iam.gserviceaccount.com"
         is_agent = domain.startswith("gcp-sa-") or f"{AGENTS.get(domain)}.googleapis.com" in SERVICES
         if not is_agent and account not in resources:

@@ -198,7 +198,7 @@ def rename_cluster(lines: Lines, name: str) -> Lines:
     """Normalize the cluster's name to `aether`, and drop the address hashes that depend on it."""
     if len(name) == 1:
         return lines
-    address = re.compile(rf"([\w-]*(?:{name}|aether)[\w-]*)_[0-9A-F]{{8}}\b")
+    address = re.compile(rf"(?<![\w-])([\w-]*(?:{name}|aether)[\w-]*)_[0-9A-F]{{8}}\b")
 
     def rename(text: str) -> str:
         return address.sub(r"\1", text).replace(name, "aether")

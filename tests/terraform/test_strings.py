@@ -1,10 +1,16 @@
-"""Strings without tokens are escaped without wrapping them in an expression."""
+"""Escaped strings stay readable, unless they are so long that this would slow Terraform down."""
 
 from __future__ import annotations
 
-from aether_infra.terraform.strings import encode_json, escape_template
+from aether_infra.terraform.strings import LONG_TEXT, encode_base64, encode_json, escape_template
 
 
 def test_escapes_stay_readable() -> None:
     assert escape_template("${HOME} %{x} $HOME") == "$${HOME} %%{x} $HOME"
     assert encode_json({"a": "${HOME}"}) == '{"a":"$${HOME}"}'
+
+
+def test_a_script_has_no_sign_at_which_terraform_splits_it() -> None:
+    line = "printf %s $HOME;"
+    assert line in encode_base64(line)
+    assert set(encode_base64(line * LONG_TEXT).removeprefix("${")).isdisjoint("$%")

@@ -130,8 +130,8 @@ def test_references_work_and_their_resource_can_be_retagged(cloud: str) -> None:
     document = ReferringGuest(cloud).run(cloud)
     text = json.dumps(document)
     assert SOURCE in text
-    mangled = re.findall(rf'(?i).{{0,150}}(?:tftoken|token[.-]\d|\\"{SOURCE}).{{0,50}}', text)
-    assert not mangled, "a reference was treated as text"
+    mangled = re.search(rf'(?i)tftoken|token[.-]\d|\\"{SOURCE}', text)
+    assert not mangled, f"a reference was treated as text: {text[: mangled.end() + 50][-200:]}"
     for address, block in list_blocks(document):
         keys = str(block.get("for_each"))
         assert SOURCE not in keys or "nonsensitive" in keys, f"{address} rejects a sensitive value"

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from aether_infra.export.hcl import Writer
-from aether_infra.terraform.strings import encode_json
+from aether_infra.terraform.strings import LONG_TEXT, encode_json
 
 NAME = 'a}b$ "quoted" ${'
 """The value of the token, which the strings below write as TOKEN."""
@@ -24,6 +24,7 @@ TEXTS = {
     "token in a shell variable": "${HOST:-TOKEN}TOKEN} ${x} %{y}",
     "token after a dollar": "$TOKEN %TOKEN",
 }
+TEXTS["script"] = "#" * LONG_TEXT + "".join(TEXTS.values())
 VALUE = {"z": [1, 1.5, True, None, {"of": "TOKEN"}], "TOKEN <&>": TEXTS, "a": {}}
 PROGRAM = """
 import json, sys
