@@ -23,7 +23,7 @@ FAST = {"FargateCluster", "AetherWorkload"}
 every_class = pytest.mark.parametrize(
     ("cloud", "class_name"),
     [
-        pytest.param(cloud, name, marks=() if name in FAST else pytest.mark.emulated)
+        pytest.param(cloud, name, marks=() if name in FAST else [pytest.mark.emulated, pytest.mark.weekly])
         for cloud, name in CLASSES
     ],
 )

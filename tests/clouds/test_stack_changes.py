@@ -16,7 +16,10 @@ from team_stacks import CLASSES, TeamStack, list_blocks, load
 FAST = {("aws", "FargateCluster"), ("oracle", "VmCluster"), ("kubernetes", "AetherWorkload")}
 every_class = pytest.mark.parametrize(
     ("cloud", "class_name"),
-    [pytest.param(*each, marks=() if each in FAST else pytest.mark.emulated) for each in CLASSES],
+    [
+        pytest.param(*each, marks=() if each in FAST else [pytest.mark.emulated, pytest.mark.weekly])
+        for each in CLASSES
+    ],
 )
 
 

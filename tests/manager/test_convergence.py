@@ -359,9 +359,10 @@ def api(request: pytest.FixtureRequest) -> Iterator[FakeDeployment]:
 
 @pytest.mark.emulated
 @pytest.mark.timeout(7200)
-def test_converges_on_every_cloud(api: FakeDeployment, tmp_path: Path) -> None:
+@pytest.mark.parametrize("scenarios", [3, pytest.param(10, marks=pytest.mark.weekly)])
+def test_converges_on_every_cloud(api: FakeDeployment, scenarios: int, tmp_path: Path) -> None:
     """Set `SCENARIOS=1000` for a longer run, which takes about five minutes per cloud."""
-    for seed in range(int(os.environ.get("SCENARIOS", "10"))):
+    for seed in range(int(os.environ.get("SCENARIOS") or scenarios)):
         run_scenario(seed, tmp_path, api)
         for node in api.nodes.list_nodes():
             if node.role == "worker" and node.state != "stopping":

@@ -18,6 +18,7 @@ from aether_infra.errors import ConfigError
 from aether_infra.review.plan import is_summary
 from aether_infra.review.plan_edits import find_edits
 from aether_infra.review.provider_facts import has_facts
+from configs import weekly_except
 
 SHARED_TABLES = ("app-http.", "cloud.", "cluster.", "kubernetes.", "node.")
 IN_CI = {
@@ -126,7 +127,7 @@ def check_restart(example: Example, old: Values, new: Values) -> Iterator[str]:
         pytest.param(".*", id="all", marks=pytest.mark.weekly),
     ],
 )
-@pytest.mark.parametrize("name", COMPUTE_TYPES)
+@pytest.mark.parametrize("name", weekly_except(["aws", "gcp-vm", "kubernetes"], COMPUTE_TYPES))
 def test_terraform_blocks_exactly_the_restarts_of_a_whole_cluster(name: str, keys: str) -> None:
     example = Example(name)
     assert compare(example.render({}), example.render(PREVIEW)).needs_override

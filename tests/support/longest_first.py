@@ -24,6 +24,12 @@ LONGEST = (
     "provisioning/test_documented_mistakes.py",
     "image/test_containers.py",
     "kubernetes/test_updates.py",
+    "cluster/test_standalone_clusters.py",
+    "cluster/test_limited_clusters.py",
+    "checkov/test_checkov.py",
+    "gcp/test_shared_grants.py",
+    "cli/test_kubernetes_operations.py",
+    "docs/test_installation.py",
 )
 CLUSTERS = ("cluster/test_running_clusters.py", "cluster/test_slots.py", "cluster/test_stressed_clusters.py")
 """Tests that run a cluster in real time. Many of them at once starve each other, so two workers start with all."""

@@ -20,7 +20,7 @@ from stub_stack import stub_stack
 from synthesis import synthesized_stacks
 
 from aether_infra import __version__
-from configs import BASIC_EXAMPLES, weekly_except
+from configs import weekly_except
 
 VERSIONS = json.loads(lzma.decompress(STACKS_FILE.read_bytes()))
 REVISIONS = """
@@ -88,7 +88,7 @@ def older_stack(example: str, stack: str) -> dict[str, Any]:
     return {"terraform": {}, "resource": resources}
 
 
-@pytest.mark.parametrize("example", weekly_except(BASIC_EXAMPLES.values(), OLDER))
+@pytest.mark.parametrize("example", weekly_except(["aws", "gcp-vm", "kubernetes"], OLDER))
 def test_a_legacy_state_is_predicted_to_be_rejected(example: str) -> None:
     for stack, document in synthesized_stacks(RELEASED[example]["config"]).items():
         assert compare({stack: older_stack(example, stack)}, {stack: document}).refused
