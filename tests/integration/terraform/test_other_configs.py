@@ -11,8 +11,8 @@ import pytest
 from real_terraform import drop_newer_arguments, find_mirror, terraform
 from synthesis import synthesized_directories
 
-from aether_infra.clouds import load_config
-from configs import configs_of
+from aether_infra.clouds import SECTIONS, load_config
+from configs import configs_of, weekly_except
 
 pytestmark = pytest.mark.timeout(1800)
 
@@ -32,7 +32,7 @@ def write_module(stack: dict[str, Any], directory: Path) -> None:
     (directory / "cdk.tf.json").write_text(json.dumps(stack, indent=2), "utf-8")
 
 
-@pytest.mark.parametrize("cloud", ["aws", "azure", "digitalocean", "gcp", "kubernetes", "oracle"])
+@pytest.mark.parametrize("cloud", weekly_except(["aws", "kubernetes"], SECTIONS))
 def test_real_providers_accept_all_stacks(cloud: str, tmp_path: Path) -> None:
     """Each stack is a module of one configuration, so that Terraform loads each provider's schema only once."""
     mirror = find_mirror("hashicorp/kubernetes")
