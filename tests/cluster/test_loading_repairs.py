@@ -101,3 +101,14 @@ def test_a_forwarding_worker_reports_through_a_core_node_and_removes_former_work
     commands = f"{CLUSTER}{with_keys('a', 'other', 'gone')}; down a; view_b='b b c w other'; report_jvm"
     printed = supervisor(commands, "w", AETHER_INFRA_REPAIRS=ENCODED)
     assert printed == f"b DELETE /api/config/aether-infra.jvm.gone {write('b', 'w', 0)}"
+
+
+@pytest.mark.parametrize(
+    ("status", "expected"), [('{"nodeId":"worker-7"}', write("a", "worker-7", 0)), ("", "")]
+)
+def test_a_worker_with_a_generated_id_reports_only_under_that_id(supervisor, status, expected):
+    respond = (
+        f"""get() {{ if [ "$1$2" = "127.0.0.1$API_STATUS" ]; then echo '{status}'; else echo {{}}; fi; }}"""
+    )
+    commands = f"{CLUSTER}{respond}; NODE_ID=''; report_jvm"
+    assert supervisor(commands, "w", AETHER_INFRA_REPAIRS=ENCODED) == expected

@@ -3,8 +3,8 @@
 # The key `jvm.ID` outlives the process, and the next one may have an older supervisor. So the value starts with the
 # time of the node's lifecycle state, which every process sets anew.
 #
-# Reads: API_CONFIG API_CONFIG_OVERRIDES API_LIFECYCLES KEY_JVM MANAGEMENT_PORT NODE_ID PROBE_INTERVAL WGET_KEY_FILE
-#   WRITE_TIMEOUT is_core jvm_report members voter_hosts
+# Reads: API_CONFIG API_CONFIG_OVERRIDES API_LIFECYCLES API_STATUS KEY_JVM MANAGEMENT_PORT NODE_ID PROBE_INTERVAL
+#   WGET_KEY_FILE WRITE_TIMEOUT is_core jvm_report members voter_hosts
 # Sets: nothing
 
 # Sets `report_host`. A forwarding worker cannot write, so it uses a core node.
@@ -29,15 +29,18 @@ remove_former_workers() {
     done
 }
 write_jvm_key() {
+    # A worker without a given id gets a new one for each process, after the reporter has started.
+    jvm_id=${NODE_ID:-$(get 127.0.0.1 "$API_STATUS" | json_get nodeId)}
+    [ -n "$jvm_id" ] || return
     find_report_host && response=$(get "$report_host" "$API_LIFECYCLES") || return
-    time=$(printf %s "$response" | json_rows | awk -v node="$NODE_ID" -f lifecycle-time.awk)
+    time=$(printf %s "$response" | json_rows | awk -v node="$jvm_id" -f lifecycle-time.awk)
     jvm_value="$time $jvm_report"
     response=$(get "$report_host" "$API_CONFIG_OVERRIDES") && reported_keys=$(printf %s "$response" | json_rows) || return
-    if [ "$(printf '%s\n' "$reported_keys" | select_rows "$KEY_JVM.$NODE_ID")" = "$jvm_value" ]; then return; fi
+    if [ "$(printf '%s\n' "$reported_keys" | select_rows "$KEY_JVM.$jvm_id")" = "$jvm_value" ]; then return; fi
     ! is_any_node_starting || return
     if [ "$is_core" = no ]; then remove_former_workers; fi
     change_jvm_key "$API_CONFIG" --header 'Content-Type: application/json' \
-        --post-data "{\"key\":\"$KEY_JVM.$NODE_ID\",\"value\":\"$jvm_value\"}"
+        --post-data "{\"key\":\"$KEY_JVM.$jvm_id\",\"value\":\"$jvm_value\"}"
 }
 report_jvm() {
     is_in_cluster && [ ! -e /tmp/writes-failing ] && describe_jvm || return
