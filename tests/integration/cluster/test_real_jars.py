@@ -21,7 +21,7 @@ WRITE_STACK = """
 import pathlib, sys
 from aether_infra import HealthCheck
 from aether_infra.aws import FargateCluster
-from cluster_scenarios import NEEDS_REAL_NODES, write_stack
+from cluster_scenarios import write_stack
 
 write_stack(
     FargateCluster, pathlib.Path(sys.argv[1]), heap_mib=512,
