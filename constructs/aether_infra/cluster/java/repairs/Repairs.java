@@ -11,7 +11,7 @@ import java.util.List;
 public final class Repairs {
     static final List<String> NAMES =
         List.of("promise", "local", "state", "chunks", "cache", "links", "loaders", "buffers", "window", "queue", "frames", "drain",
-            "migrations");
+            "migrations", "forward");
 
     private static final String PROMISE = "org/pragmatica/lang/PromiseImpl";
     private static final String AETHER = "org/pragmatica/aether/";
@@ -24,6 +24,7 @@ public final class Repairs {
     private static final String SERVER_STREAM = SERVER + "$ServerStreamInitializer";
     private static final String CLIENT_STREAM = CLIENT + "$1";
     private static final String HTTP = "org/pragmatica/http/server/NettyHttpServer$";
+    private static final String ROUTER = "org/pragmatica/messaging/MessageRouter$DelegateRouter$DelegateRouterImpl";
     private static final int MIB = 1 << 20;
 
     public static void installAll(Instrumentation jvm) {
@@ -94,6 +95,10 @@ public final class Repairs {
             case "migrations" -> {
                 final String service = "SchemaOrchestratorServiceInstance";
                 patcher.redirect(AETHER + "deployment/schema/" + service, service + ".executeMigrationFlow", 1, "Migrations.runOnce");
+            }
+            case "forward" -> {
+                patcher.redirect(AETHER + "node/AetherNode$1aetherNode", "MessageRouter$DelegateRouter.quiesce", 1, "Forwarding.quiesce");
+                patcher.redirect(ROUTER, "MessageRouter.route", 1, "Forwarding.route");
             }
             default -> throw new IllegalArgumentException(name);
         }
