@@ -7,6 +7,7 @@ import signal
 import subprocess
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 FAKES = Path(__file__).parent
@@ -71,9 +72,20 @@ def processes(container: int) -> list[int]:
     return found[1:]
 
 
+def first_process(container: int) -> int:
+    """The id of a container's process 1, outside the container.
+
+    Raises:
+        ProcessLookupError: the container has not started yet, or has exited.
+    """
+    if found := processes(container):
+        return found[0]
+    raise ProcessLookupError(container)
+
+
 def inside(container: int, command: Sequence[str], user_id: int = USER_ID) -> list[str]:
     """Wrap a command so that it runs in a container. Run the result with the container's environment variables."""
-    target = f"--target={processes(container)[0]}"
+    target = f"--target={first_process(container)}"
     return [
         "nsenter", target, "--mount", "--net", "--pid", "--root", "--wd",
         f"--setuid={user_id}", f"--setgid={user_id}", *command,
@@ -84,7 +96,7 @@ def stop(container: int, timeout_seconds: float) -> None:
     """Stop a container: SIGTERM to process 1, and SIGKILL after the timeout."""
     deadline = time.monotonic() + timeout_seconds
     for number in (signal.SIGTERM, signal.SIGKILL):
-        for process in processes(container)[:1]:
-            os.kill(process, number)
+        with suppress(ProcessLookupError):
+            os.kill(first_process(container), number)
         while processes(container) and time.monotonic() < deadline:
             time.sleep(0.1)

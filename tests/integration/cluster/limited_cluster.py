@@ -95,7 +95,7 @@ class LimitedCluster(StressedCluster):
         self.kill_containers({node: 5})
         self.wait_for("the new node responds with 503", lambda: ping(node) == HTTPStatus.SERVICE_UNAVAILABLE)
         self.wait_for_recovery()
-        os.kill(containers.processes(node.containers[0].process.pid)[0], signal.SIGTERM)
+        os.kill(containers.first_process(node.containers[0].process.pid), signal.SIGTERM)
         self.wait_for("the node drains", lambda: not node.serves(""))
         assert (ping(node), node.starts) == (HTTPStatus.OK, starts + 1)
         self.wait_for(

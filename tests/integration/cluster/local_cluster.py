@@ -120,13 +120,17 @@ class Container:
             False if the platform would replace the container.
         """
         rules, now = self.definition.get("healthCheck"), time.monotonic()
-        if not rules or now < self.check_at or not containers.processes(self.process.pid):
+        if not rules or now < self.check_at:
             return True
         if self.check is None:
             command = ["timeout", str(rules["timeout"]), *rules["command"][1:]]
             user_id = int(self.definition.get("user", containers.USER_ID))
+            try:
+                command = containers.inside(self.process.pid, command, user_id)
+            except ProcessLookupError:
+                return True
             self.check = subprocess.Popen(
-                [*self.wrapper, *containers.inside(self.process.pid, command, user_id)],
+                [*self.wrapper, *command],
                 env=self.environment,
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
@@ -700,7 +704,7 @@ class Cluster:
         starts = {node: node.starts for node in pauses}
         for node, seconds in pauses.items():
             node.is_planned, node.pause_seconds = True, seconds
-            os.kill(containers.processes(node.containers[0].process.pid)[0], signal.SIGKILL)
+            os.kill(containers.first_process(node.containers[0].process.pid), signal.SIGKILL)
         while any(node.starts == number for node, number in starts.items()):
             time.sleep(0.1)
 

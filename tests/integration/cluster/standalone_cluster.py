@@ -100,7 +100,7 @@ class StandaloneCluster(Cluster):
         worker = self.workers[-1]
         self.workers = self.workers[:-1]
         worker.is_planned, worker.pause_seconds = True, FOREVER
-        os.kill(containers.processes(worker.containers[0].process.pid)[0], signal.Signals[signal_name])
+        os.kill(containers.first_process(worker.containers[0].process.pid), signal.Signals[signal_name])
         self.wait_for("the worker has stopped", lambda: not worker.address)
         assert (worker.exit_status == SIGTERM_STATUS) == (signal_name == "SIGTERM")
         self.wait_for_reports()
