@@ -357,7 +357,7 @@ class AetherCluster(AetherClusterShims):
             # Mitigates CVE-2026-114938, which the JDK of Aether's images has (https://calif.io/java4shell/, 2026-11).
             "-XX:-UseBASE64Intrinsics",
             "-Djava.net.preferIPv4Stack=true",
-            # The failure detector shares these threads with the applications. With few, overload costs the quorum.
+            # Without the repairs, the failure detector shares these threads. With few, overload costs the quorum.
             "-Djdk.virtualThreadScheduler.parallelism=256",
             f"-Dsun.net.inetaddr.ttl={self.dns_ttl_seconds}",
             f"-Dmaven.repo.local={APPLICATIONS_PATH}",

@@ -142,3 +142,13 @@ def test_frames_carry_more_than_1_mib(lab):
 def test_migrations_run_once_for_a_repeated_request(lab):
     assert lab.run("RepeatedMigration") == {"runs": 1, "next_runs": 1}
     assert lab.run("RepeatedMigration", without="migrations")["runs"] == 2
+
+
+def test_probes_do_not_wait_behind_requests(lab):
+    settings = {"jdk.virtualThreadScheduler.parallelism": 1}
+    assert lab.run("BusyDetector", **settings) == {"delayed": 0, "lost": 0, "reported_errors": 1}
+    assert lab.run("BusyDetector", without="probes", **settings) == {
+        "delayed": 2,
+        "lost": 0,
+        "reported_errors": 1,
+    }

@@ -11,7 +11,7 @@ import java.util.List;
 public final class Repairs {
     static final List<String> NAMES =
         List.of("promise", "local", "state", "chunks", "cache", "links", "loaders", "buffers", "window", "queue", "frames", "drain",
-            "migrations", "forward");
+            "migrations", "forward", "probes");
 
     private static final String PROMISE = "org/pragmatica/lang/PromiseImpl";
     private static final String AETHER = "org/pragmatica/aether/";
@@ -100,6 +100,7 @@ public final class Repairs {
                 patcher.redirect(AETHER + "node/AetherNode$1aetherNode", "MessageRouter$DelegateRouter.quiesce", 1, "Forwarding.quiesce");
                 patcher.redirect(ROUTER, "MessageRouter.route", 1, "Forwarding.route");
             }
+            case "probes" -> patcher.redirect("org/pragmatica/swim/NettySwimTransport", "NettySwimTransport.resolveAndSend", 1, "Probes.send");
             default -> throw new IllegalArgumentException(name);
         }
     }
