@@ -30,7 +30,12 @@ from aether_infra.cluster.machine import SUPERVISOR
 from aether_infra.cluster.repairs import embed_repairs
 from aether_infra.cluster.supervisor import render_supervisor
 from aether_infra.synth import render_stacks
-from aether_infra.terraform.user_data import SOURCE_BYTES_PER_SECRET, compressed_size, store_in_secrets
+from aether_infra.terraform.user_data import (
+    REPAIRS_GROWTH,
+    SOURCE_BYTES_PER_SECRET,
+    compressed_size,
+    store_in_secrets,
+)
 
 pytestmark = pytest.mark.emulated
 SECTIONS = {
@@ -275,7 +280,7 @@ def test_the_parts_of_a_supervisor_fit_in_secrets(
 ) -> None:
     """Azure and Oracle store 25 KB. The lengths are those at which the parts are largest."""
     cluster = AetherCluster(name="shop", max_concurrent_requests=1, repairs=repairs)
-    taken = len(embed_repairs("")) / 25_000 if repairs else 0
+    taken = len(embed_repairs("")) * REPAIRS_GROWTH / 25_000 if repairs else 0
     length = int((secrets - taken) * SOURCE_BYTES_PER_SECRET)
     source = supervisor_source(without_repairs(cluster))
     source = (source + codecs.encode(source, "rot13"))[:length]

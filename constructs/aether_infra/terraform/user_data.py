@@ -32,6 +32,8 @@ SECRET_BYTES: Final = 25_000
 """The size of a secret on Azure and Oracle Cloud."""
 SOURCE_BYTES_PER_SECRET: Final = 56_000
 """So much of a script takes less than a secret, when gzipped and in base64."""
+REPAIRS_GROWTH: Final = 1.06
+"""The repairs are already compressed. Inside a script, gzip and base64 enlarge them by less than this factor."""
 
 
 class OversizedUserDataError(UsageError, ValueError):
@@ -115,7 +117,7 @@ def split_program(scope: Construct, id_: str, content: str, limit: int) -> list[
     """Gzip and base64-encode a program, in parts of at most `limit` bytes. Their number must not depend on zlib."""
     script = content.replace(encode_repairs(), "")
     incompressible = len(content) - len(script)
-    size = len(script) * SECRET_BYTES / SOURCE_BYTES_PER_SECRET + incompressible
+    size = len(script) * SECRET_BYTES / SOURCE_BYTES_PER_SECRET + incompressible * REPAIRS_GROWTH
     encoded = TerraformLocal(scope, id_, encode_base64(content, gzip=True)).as_string
     return [encoded] if size <= limit else _split_base64(encoded, ceil(size / limit))
 
