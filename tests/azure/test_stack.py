@@ -246,11 +246,19 @@ def test_an_unprotected_cluster_has_no_management_locks(synthesize: Synthesize, 
 def test_api_keys_are_not_in_the_state_or_in_custom_data(synthesize: Synthesize) -> None:
     stack = synthesize(VM)["azure"]
     secrets = resources(stack, "key_vault_secret")
-    assert sum("AETHER_API_KEYS=" in secret["value_wo"] for secret in secrets) == 1
-    assert not any("value" in secret for secret in secrets)
-    assert json.dumps(stack).replace("joined-${uuid()}", "").count("uuid()") == json.dumps(
-        [secrets, stack["locals"]]
-    ).count("uuid()")
+    write_only = [secret for secret in secrets if "value" not in secret]
+    assert sum("AETHER_API_KEYS=" in secret["value_wo"] for secret in write_only) == 1
+    # Only the stored programs are in the state.
+    in_state = json.dumps([secret["value"] for secret in secrets if "value" in secret])
+    assert set(re.findall(r"local\.([\w-]+)_", in_state)) == {
+        "nodes_secrets_machine-encoded",
+        "nodes_secrets_supervisor-encoded",
+    }
+    names = {secret["name"].rstrip("-23456789") for secret in secrets if "value" in secret}
+    assert names == {"machine", "supervisor"}
+    # A comparison with `uuid()` only defers a value to the apply.
+    text = json.dumps(stack).replace("joined-${uuid()}", "").replace("uuid() ==", "")
+    assert text.count("uuid()") == json.dumps([write_only, stack["locals"]]).count("uuid()")
 
 
 def test_the_registry_keeps_untagged_images(stacks: dict[str, Any]) -> None:

@@ -82,6 +82,22 @@ def test_nothing_changes_if_one_class_is_already_loaded(node):
     assert printed == f"another agent has already loaded {PROGRAM}$CompletionFold\n{UNREPAIRED}"
 
 
+def count_carriers(node, access):
+    (node / "carriers.jar").write_bytes(pack_agent("repairs.OnlyCarriers", {}))
+    options = [f"-javaagent:carriers.jar={access}", "-Djdk.virtualThreadScheduler.parallelism=12"]
+    return run(node, "java", *options, "repairs.OnlyCarriers").splitlines()
+
+
+def test_the_configured_carriers_start_before_the_program(node):
+    assert count_carriers(node, "open") == ["12 carriers"]
+
+
+def test_a_jvm_that_hides_its_scheduler_warns_and_goes_on(node):
+    warning, count = count_carriers(node, "closed")
+    assert warning.startswith("WARNING: carrier threads start on demand")
+    assert count == "0 carriers"
+
+
 def test_a_jvm_that_is_too_old_goes_on(node):
     """Every class that Java 17 cannot load becomes too new for this JVM."""
     with zipfile.ZipFile(io.BytesIO(AGENT)) as jar:

@@ -152,3 +152,10 @@ def test_probes_do_not_wait_behind_requests(lab):
         "lost": 0,
         "reported_errors": 1,
     }
+
+
+def test_carriers_are_ready_for_a_burst_after_an_idle_period(lab):
+    """Java ends a carrier thread that has been idle for 30 s."""
+    settings = {"jdk.virtualThreadScheduler.parallelism": 256}
+    assert lab.run("IdleCarriers", idle=35, **settings) == {"kept": 256, "started": 0, "requests": 16}
+    assert lab.run("IdleCarriers", without="carriers", idle=0, **settings)["started"] >= 16

@@ -11,7 +11,7 @@ import java.util.List;
 public final class Repairs {
     static final List<String> NAMES =
         List.of("promise", "local", "state", "chunks", "cache", "links", "loaders", "buffers", "window", "queue", "frames", "drain",
-            "migrations", "forward", "probes");
+            "migrations", "forward", "probes", "carriers");
 
     private static final String PROMISE = "org/pragmatica/lang/PromiseImpl";
     private static final String AETHER = "org/pragmatica/aether/";
@@ -39,6 +39,9 @@ public final class Repairs {
             prepare(name, patcher);
         }
         classes.install(jvm);
+        if (names.contains("carriers")) {
+            Carriers.install(jvm);
+        }
     }
 
     private static void prepare(String name, Patcher patcher) {
@@ -101,6 +104,7 @@ public final class Repairs {
                 patcher.redirect(ROUTER, "MessageRouter.route", 1, "Forwarding.route");
             }
             case "probes" -> patcher.redirect("org/pragmatica/swim/NettySwimTransport", "NettySwimTransport.resolveAndSend", 1, "Probes.send");
+            case "carriers" -> { } // It changes no class.
             default -> throw new IllegalArgumentException(name);
         }
     }
