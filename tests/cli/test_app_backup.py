@@ -11,7 +11,6 @@ import random
 import shutil
 import sys
 import tarfile
-import urllib.request
 import zipfile
 from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stdout
@@ -114,9 +113,6 @@ def old(tmp_path, monkeypatch) -> Iterator[Cluster]:
     monkeypatch.setenv("AETHER_API_KEY", "admin-key")
     monkeypatch.setattr(session, "POLL_SECONDS", 0.01)
     monkeypatch.setattr(backup, "RETRY_SECONDS", 0.01)
-    # Building an opener for each of the many requests is slow.
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    monkeypatch.setattr(urllib.request, "build_opener", lambda *_: opener)
     with start_cluster() as cluster:
         yield cluster
 

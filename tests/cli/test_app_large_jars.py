@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import threading
 import time
-import urllib.request
 from contextlib import ExitStack
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
@@ -71,9 +70,6 @@ def start(tmp_path, monkeypatch):
     monkeypatch.setenv("AETHER_API_KEY", "admin-key")
     monkeypatch.setattr(session, "POLL_SECONDS", 0.01)
     monkeypatch.setattr(handover, "PUBLISH_SECONDS", 0)
-    # Building an opener for each of the many requests is slow.
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    monkeypatch.setattr(urllib.request, "build_opener", lambda *_: opener)
 
     def start():
         cluster = Cluster({"admin-key": "ADMIN"}, storage="ok")

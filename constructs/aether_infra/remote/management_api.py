@@ -12,6 +12,7 @@ import urllib.error
 import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import cache
 from http import HTTPStatus
 from http.client import HTTPException
 from ipaddress import ip_address
@@ -64,6 +65,12 @@ class _NoRedirects(urllib.request.HTTPRedirectHandler):
 
     def redirect_request(self, *_: Any, **__: Any) -> None:
         return None
+
+
+@cache
+def _direct_opener() -> urllib.request.OpenerDirector:
+    """A proxy cannot reach localhost."""
+    return urllib.request.build_opener(_NoRedirects, urllib.request.ProxyHandler({}))
 
 
 @frozen
@@ -182,13 +189,10 @@ class ManagementApi:
         headers = {"Content-Type": type_}
         if self.key:
             headers["X-API-Key"] = self.key
-        # A proxy cannot reach localhost.
-        proxies = [urllib.request.ProxyHandler({})] if is_loopback(self.url) else []
+        opener = _direct_opener() if is_loopback(self.url) else urllib.request.build_opener(_NoRedirects)
         try:
             request = urllib.request.Request(url, body, headers, method=method)  # noqa: S310 - the operator's URL
-            with urllib.request.build_opener(_NoRedirects, *proxies).open(
-                request, timeout=timeout
-            ) as response:
+            with opener.open(request, timeout=timeout) as response:
                 return bytes(response.read())
         except urllib.error.HTTPError as error:
             with error:
