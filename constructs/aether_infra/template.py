@@ -6,33 +6,28 @@ import json
 import re
 from typing import Any, Final
 
-START: Final = re.compile(r"\$\$\{|%%\{|[$%]\{")
+START: Final = re.compile(r"\$\$?\{|%%?\{")
 QUOTED_LITERAL: Final = re.compile(r'(?:[^"\\$%]+|\\.)+', re.DOTALL)
 MARK: Final = "/*}*/"
 """The comment that starts our expressions. `terraform/strings.py` explains why."""
 LONG_TEXT: Final = 10_000
 """Characters. Terraform and cdktf are slow to parse a longer literal, unless we take care."""
-ESCAPES: Final = str.maketrans(
-    {chr(code): f"\\u{code:04x}" for code in range(ord(" "))}
-    | {'"': '\\"', "\\": "\\\\", "\n": "\\n", "\r": "\\r", "\t": "\\t"}
-)
+ESCAPES: Final = {"\\": "\\\\", '"': '\\"', "\n": "\\n", "\r": "\\r", "\t": "\\t"}
+"""The backslash comes first, so that it is not escaped again in the others."""
 CHARACTERS: Final = {"n": "\n", "r": "\r", "t": "\t"}
 
 
 def split_template(text: str) -> list[str]:
     """Split a template into literal parts (even indexes) and interpolations (odd indexes)."""
-    parts = [""]
-    index = 0
+    parts = []
+    literal = index = 0
     while match := START.search(text, index):
-        parts[-1] += text[index : match.start()]
-        if len(match[0]) > len("${"):
-            parts[-1] += match[0]
-            index = match.end()
-        else:
-            index = end_of_expression(text, match.end())
-            parts += [text[match.start() : index], ""]
-    parts[-1] += text[index:]
-    return parts
+        index = match.end()
+        if len(match[0]) == len("${"):
+            index = end_of_expression(text, index)
+            parts += [text[literal : match.start()], text[match.start() : index]]
+            literal = index
+    return [*parts, text[literal:]]
 
 
 def end_of_expression(text: str, index: int) -> int:
@@ -66,7 +61,7 @@ def jsonencode(value: Any) -> str:
     """Encode a value exactly as Terraform's `jsonencode` does."""
     text = json.dumps(value, sort_keys=True, ensure_ascii=False, separators=(",", ":"))
     # These characters can only occur inside strings.
-    return re.sub("[<>&\u2028\u2029]", lambda each: f"\\u{ord(each[0]):04x}", text)
+    return _escape_as_unicode("[<>&\u2028\u2029]", text)
 
 
 def escape_literal(text: str) -> str:
@@ -81,7 +76,13 @@ def unescape_literal(text: str) -> str:
 
 def quote(text: str) -> str:
     """Escape the literal part of a template for use between quotes."""
-    return text.translate(ESCAPES)
+    for character, escape in ESCAPES.items():  # ten times as fast as `str.translate`
+        text = text.replace(character, escape)
+    return _escape_as_unicode(r"[\x00-\x1f]", text)
+
+
+def _escape_as_unicode(pattern: str, text: str) -> str:
+    return re.sub(pattern, lambda found: f"\\u{ord(found[0]):04x}", text)
 
 
 def quote_literal(text: str) -> str:
@@ -91,7 +92,7 @@ def quote_literal(text: str) -> str:
     (`meldConsecutiveStringLiterals` in HCL). It parses a string of a JSON file again whenever it reads that argument.
     """
     pattern = "[$%]" if len(text) > LONG_TEXT else r"[$%](?![^{])"
-    return re.sub(pattern, lambda found: f"\\u{ord(found[0]):04x}", quote(text))
+    return _escape_as_unicode(pattern, quote(text))
 
 
 def unquote(text: str) -> str:
