@@ -1,5 +1,7 @@
 """How Terraform JSON holds a script: as a local value with a list of lines, which a reviewer can read and compare.
 
+Each file of the supervisor is such a value too, and the scripts that contain it have a reference as one of their lines.
+
 Terraform joins the lines. Our own readers of a stack, such as the export and the change review, call `inline_scripts`
 instead. They then see each script in the argument that uses it, as it is in the output of releases before 0.13.0.
 """
@@ -23,6 +25,10 @@ _LIST: Final = re.compile(rf'"{_START}{_LOCAL}}}"')
 _TEXT: Final = re.compile(rf'{_START}join\(("\\+n"), {_LOCAL}\)}}')
 
 
+class MissingScriptError(Exception):
+    """A stack refers to a script that is not a list of lines in its `locals`."""
+
+
 def inline_scripts(stack: Mapping[str, Any]) -> dict[str, Any]:
     """An equivalent stack in which no script is a list of lines."""
     scripts = _Scripts(stack.get("locals", {}))
@@ -37,12 +43,15 @@ def inline_scripts(stack: Mapping[str, Any]) -> dict[str, Any]:
 class _Scripts:
     def __init__(self, values: Mapping[str, Any]) -> None:
         self._values = values
+        self._texts: dict[str, str] = {}
         self.used: set[str] = set()
 
     def inline(self, value: Any) -> Any:
         match value:
             case str() if SUFFIX in value:
-                return self._inline_text(value)
+                if value not in self._texts:
+                    self._texts[value] = self._inline_text(value)
+                return self._texts[value]
             case dict():
                 return {key: self.inline(each) for key, each in value.items()}
             case list():
@@ -63,9 +72,11 @@ class _Scripts:
         return _parse(json.loads(reference[1]).join(self._read(reference[2])))
 
     def _read(self, name: str) -> Sequence[str]:
+        lines = self._values.get(name)
+        if not isinstance(lines, list) or not all(isinstance(line, str) for line in lines):
+            raise MissingScriptError(f"local.{name} is not a list of lines")
         self.used.add(name)
-        lines: list[str] = self.inline(self._values[name])
-        return lines
+        return [self.inline(line) if SUFFIX in line else line for line in lines]
 
 
 def _parse(template: str) -> list[str]:

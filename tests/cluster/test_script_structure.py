@@ -6,6 +6,7 @@ import re
 from collections import Counter
 
 import pytest
+from edited_supervisor import edit_supervisor
 
 from aether_infra.cluster.scripts import COMMENT, read_script, strip_comments
 from aether_infra.cluster.supervisor import (
@@ -100,11 +101,11 @@ def test_no_condition_joins_strings(name: str) -> None:
     "comment", ["", " # $API_DRAIN, awk -f jar-path.awk, print_agent X, includes json.sh"]
 )
 def test_no_comment_or_indentation_changes_the_program(scripts, comment, monkeypatch) -> None:
-    def read_edited(name: str) -> str:
-        return "".join(f"  {COMMENT.sub('', line)}{comment}\n\n" for line in read_source(name).splitlines())
+    def edit(_name: str, source: str) -> str:
+        return "".join(f"  {COMMENT.sub('', line)}{comment}\n\n" for line in source.splitlines())
 
     before = render_supervisor(scripts)
-    monkeypatch.setattr("aether_infra.cluster.supervisor.read_source", read_edited)
+    edit_supervisor(monkeypatch, edit)
     assert render_supervisor.__wrapped__(scripts) == before
 
 

@@ -9,13 +9,15 @@ from typing import Any
 
 import pytest
 from cdktf import TerraformLocal, TerraformStack, Testing
+from edited_supervisor import edit_supervisor
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from synthesis import synthesized_directories
 
 from aether_infra.app import write_stacks
 from aether_infra.clouds import CLOUDS, load_config_text
-from aether_infra.cluster import cluster
+from aether_infra.cluster.supervisor import render_script
+from aether_infra.output_directory import OutputError, read_stack
 from aether_infra.script_lines import inline_scripts
 from aether_infra.terraform.scripts import add_gzipped_script, add_lines, add_script
 from aether_infra.terraform.strings import encode_base64, encode_json, escape_template
@@ -52,11 +54,9 @@ def test_a_changed_line_of_the_supervisor_is_a_diff_of_a_few_short_lines(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     before = synthesized_directories(CONFIGS[name])
-    render = cluster.render_supervisor
-    monkeypatch.setattr(
-        cluster,
-        "render_supervisor",
-        lambda *arguments: re.sub("(?m)^sleep .*", "sleep 99", render(*arguments), count=1),
+    edit_supervisor(
+        monkeypatch,
+        lambda _name, source: source.replace("\nDEAD_TIMEOUT=30", "\nDEAD_TIMEOUT=31"),
     )
     write_stacks([load_config_text(CONFIGS[name].read_text("utf-8"))], tmp_path, CLOUDS)
     changed = []
@@ -65,9 +65,45 @@ def test_a_changed_line_of_the_supervisor_is_a_diff_of_a_few_short_lines(
             (each / "cdk.tf.json").read_text("utf-8") for each in (directory, tmp_path / "stacks" / stack)
         )
         changed += [b for a, b in zip(old.splitlines(), new.splitlines(), strict=True) if a != b]
-    assert '"sleep 99",' in map(str.strip, changed)
+    assert [line.strip() for line in changed if "TIMEOUT" in line] == ['"DEAD_TIMEOUT=31",']
     assert len(changed) <= 10
     assert not [line for line in changed if len(REFERENCE.sub("", line)) > SHORT_LINE]
+
+
+@pytest.mark.parametrize("name", sorted(CONFIGS))
+def test_a_stack_has_each_file_of_the_supervisor_once(name: str) -> None:
+    for directory in synthesized_directories(CONFIGS[name]).values():
+        text = (directory / "cdk.tf.json").read_text("utf-8")
+        functions = re.findall(r'(?m)^ *"(\w+)\(\) \{",$', text)
+        assert functions.count("read_cpu_limits") == ("AETHER_INFRA_ENVIRONMENT=" in text)
+
+
+@pytest.mark.parametrize("start", ["", "#cloud-config\n"])
+def test_a_shared_file_is_inlined_where_it_was(start: str) -> None:
+    stack = TerraformStack(Testing.app(), "stack")
+    whole, changed = render_script("basics.sh"), render_script("json.sh").replace("\n}", "\n }", 1)
+    body = f"$\n{whole}{changed}{whole}{{"
+    text = start + (json.dumps(body, ensure_ascii=False) if start else body)
+    TerraformLocal(stack, "listed", add_script(stack, "script", text))
+    TerraformLocal(stack, "inlined", escape_template(text))
+    document = stack.to_terraform()
+    shared = [name.replace("-json", "") for name in document["locals"] if name.startswith("aether-")]
+    assert shared == ["aether-supervisor-basics-lines"]
+    values = inline_scripts(document)["locals"]
+    assert values.keys() == {"listed", "inlined"}
+    assert values["listed"] == values["inlined"]
+
+
+@pytest.mark.parametrize("lines", [None, "text", [1]])
+def test_a_stack_without_the_lines_of_a_script_is_damaged(lines: Any, tmp_path: Path) -> None:
+    stack = TerraformStack(Testing.app(), "stack")
+    TerraformLocal(stack, "text", add_script(stack, "script", "true"))
+    document = stack.to_terraform() | {"terraform": {"backend": {}}}
+    del document["locals"]["script-lines"]
+    document["locals"] |= {"script-lines": lines} if lines else {}
+    (tmp_path / "cdk.tf.json").write_text(json.dumps(document), "utf-8")
+    with pytest.raises(OutputError, match="is damaged: run aether-infra synth"):
+        read_stack(tmp_path)
 
 
 @settings(max_examples=60)

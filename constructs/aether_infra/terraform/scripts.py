@@ -2,32 +2,38 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterable
-from typing import Final
+from functools import cache
+from typing import Any, Final
 
-from cdktf import TerraformLocal
+from cdktf import TerraformElement, TerraformLocal, TerraformStack
 from constructs import Construct
 
+from aether_infra.cluster.supervisor import render_scripts
 from aether_infra.cluster.tokens import NUMBER_TOKEN, TOKEN
 from aether_infra.script_lines import DOLLAR, SUFFIX
-from aether_infra.template import escape_literal
+from aether_infra.template import MARK, escape_literal
 from aether_infra.terraform.strings import encode_base64, to_expression, to_token
+from aether_infra.terraform.tree import once_per_construct, stack_of
 
 _DOLLAR_BEFORE_BRACE: Final = re.compile(r"\$(?=\$*(?:\{|\Z))")
 """The end of a literal counts too, because a reference may follow."""
-_LINE_BREAK_IN_JSON: Final = re.compile(r"(?<!\\)((?:\\\\)*)\\n")
+_JSON_BREAK: Final = r"\n"
 
 
 def add_script(scope: Construct, id_: str, script: str) -> str:
     """Add a script, which may contain tokens, and return a token for its text."""
-    separator, lines = _split(script)
-    return to_token(f"join({to_expression(separator)}, {_add_local(scope, id_, lines)})")
+    # The lines of a cloud-config are those of its files, which are JSON strings.
+    separator = _JSON_BREAK if script.startswith("#cloud-config\n") else "\n"
+    lines = _shared_files(stack_of(scope)).replace_in(_split(script, separator), separator)
+    return to_token(_join(separator, _add_local(scope, id_, lines)))
 
 
 def add_lines(scope: Construct, id_: str, lines: Iterable[str]) -> str:
     """Add the lines of a script, and return a token for their list, which `encode_json` accepts."""
-    return to_token(_add_local(scope, id_, lines))
+    return to_token(_add_local(scope, id_, [_escape(line) for line in lines]))
 
 
 def add_gzipped_script(scope: Construct, id_: str, script: str) -> str:
@@ -35,16 +41,68 @@ def add_gzipped_script(scope: Construct, id_: str, script: str) -> str:
     return encode_base64(add_script(scope, id_, script), gzip=True)
 
 
-def _add_local(scope: Construct, id_: str, lines: Iterable[str]) -> str:
-    local = TerraformLocal(scope, f"{id_}{SUFFIX}", [_escape(line) for line in lines])
-    return f"local.{local.friendly_unique_id}"
+class _SharedFiles(TerraformElement):
+    """A local value for each file of the supervisor that a stack uses, however many roles and nodes run it.
+
+    Terraform parses every line in every step of a plan, and converts a list in quadratic time.
+    """
+
+    def __init__(self, stack: TerraformStack) -> None:
+        super().__init__(stack, "aether-supervisor-files")
+        self._locals: dict[str, list[str]] = {}
+
+    def replace_in(self, lines: list[str], separator: str) -> list[str]:
+        """Escape the lines of a script, and replace those of each file with a reference."""
+        files, result, index = _list_files(separator), [], 0
+        while index < len(lines):
+            for name, content in files.get(lines[index], {}).items():
+                if lines[index : index + len(content)] == content:
+                    self._locals[name] = content
+                    result.append(f"${{{MARK}{_join(separator, f'local.{name}')}}}")
+                    index += len(content)
+                    break
+            else:
+                result.append(_escape(lines[index]))
+                index += 1
+        return result
+
+    def to_terraform(self) -> Any:
+        """The values in Terraform JSON."""
+        values = {name: [*map(escape_literal, lines)] for name, lines in self._locals.items()}
+        return {"locals": values} if values else {}
 
 
-def _split(script: str) -> tuple[str, list[str]]:
-    """Return a separator and the lines between. In a cloud-config, those are the lines of its files."""
-    if script.startswith("#cloud-config\n"):
-        return r"\n", _LINE_BREAK_IN_JSON.sub("\\1\0", script).split("\0")
-    return "\n", script.split("\n")
+@once_per_construct
+def _shared_files(stack: TerraformStack) -> _SharedFiles:
+    return _SharedFiles(stack)
+
+
+@cache
+def _list_files(separator: str) -> dict[str, dict[str, list[str]]]:
+    """The lines of each file of the supervisor, by their first one, and then by the name of their local value."""
+    files: dict[str, dict[str, list[str]]] = {}
+    for file, source in render_scripts().items():
+        name, lines = f"aether-supervisor-{file.removesuffix('.sh')}", source.removesuffix("\n").split("\n")
+        if separator == _JSON_BREAK:
+            name, lines = f"{name}-json", [json.dumps(line, ensure_ascii=False)[1:-1] for line in lines]
+        files.setdefault(lines[0], {})[f"{name}{SUFFIX}"] = lines
+    return files
+
+
+def _add_local(scope: Construct, id_: str, lines: list[str]) -> str:
+    return f"local.{TerraformLocal(scope, f'{id_}{SUFFIX}', lines).friendly_unique_id}"
+
+
+def _split(script: str, separator: str) -> list[str]:
+    """In JSON, the second half of an escaped backslash starts no line break."""
+    if separator == _JSON_BREAK:
+        parts = (part.replace(separator, "\0") for part in script.split("\\\\"))
+        return "\\\\".join(parts).split("\0")
+    return script.split(separator)
+
+
+def _join(separator: str, lines: str) -> str:
+    return f"join({to_expression(separator)}, {lines})"
 
 
 def _escape(line: str) -> str:

@@ -169,8 +169,11 @@ def select_role_scripts(names: tuple[str, ...], role: Role) -> tuple[str, ...]:
 
 def join_scripts(names: tuple[str, ...], dialect: Dialect = ALPHA) -> str:
     """Concatenate scripts, with their comments, and with the generated variables that their code reads."""
-    source = "\n".join(read_source(name) for name in names)
-    code = strip_comments(source)
+    return "\n".join([_write_preamble(names, dialect), *map(read_source, names)])
+
+
+def _write_preamble(names: tuple[str, ...], dialect: Dialect) -> str:
+    code = "".join(map(_read_code, names))
     optional = " ".join(sorted({*INCLUDES_COMMAND.findall(code)}.intersection(names)))
     variables = [
         f"OPTIONAL_SCRIPTS={shlex.quote(optional)}",
@@ -178,7 +181,12 @@ def join_scripts(names: tuple[str, ...], dialect: Dialect = ALPHA) -> str:
         protocol_variables.render_shell(code, dialect),
     ]
     environment = read_source("environment.sh")  # before any other variable is assigned
-    return "\n".join([JOIN_SCRIPT, environment, *variables, source])
+    return "\n".join([JOIN_SCRIPT, environment, *variables])
+
+
+@cache
+def _read_code(name: str) -> str:
+    return strip_comments(read_source(name))
 
 
 def _inline_awk_files(command: re.Match[str]) -> str:
@@ -189,9 +197,24 @@ def _inline_awk_files(command: re.Match[str]) -> str:
     return f"awk{command['variables']} {shlex.quote(program)}"
 
 
+def _inline_programs(code: str) -> str:
+    code = AGENT_COMMAND.sub(lambda found: print_command(build_agent(found[1])), code)
+    return AWK_COMMAND.sub(_inline_awk_files, code)
+
+
+@cache
+def render_script(name: str) -> str:
+    """Render one script as nodes run it: without comments and indentation, and with the programs that it calls."""
+    return _inline_programs(_read_code(name))
+
+
+def render_scripts() -> dict[str, str]:
+    """Every script that a supervisor can contain, by its name."""
+    return {name: render_script(name) for name in list_sources() if name.endswith(".sh")}
+
+
 @cache
 def render_supervisor(names: tuple[str, ...], dialect: Dialect = ALPHA) -> str:
-    """Render the supervisor as nodes run it: without comments and indentation."""
-    program = strip_comments(join_scripts(names, dialect))
-    program = AGENT_COMMAND.sub(lambda found: print_command(build_agent(found[1])), program)
-    return AWK_COMMAND.sub(_inline_awk_files, program)
+    """Render the supervisor as nodes run it."""
+    preamble = _inline_programs(strip_comments(_write_preamble(names, dialect)))
+    return "".join([preamble, *map(render_script, names)])
