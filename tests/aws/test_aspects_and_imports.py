@@ -24,7 +24,7 @@ def add_network(stack: Any) -> aws.ExistingNetwork:
     return aws.ExistingNetwork(stack, "network", vpc_id="vpc-1", private_subnet_ids=["a", "b", "c"])
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize("follows_remedy", [False, True])
 def test_tags_that_miss_instances_and_volumes_are_reported(follows_remedy: bool, build: Any) -> None:  # noqa: FBT001
     def add(stack: Any) -> None:

@@ -30,7 +30,7 @@ def test_the_gate_waits_again_whenever_ecs_replaces_a_task(synthesize: Any) -> N
     assert [each.creates for each in changes if each.type == "aws_lambda_invocation"] == [True] * 6
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize(
     "config", ['[cloud.aws]\nnat = "none"', ROOT / "apps/examples/aws-eks.toml"], ids=["fargate", "eks"]
 )
@@ -58,6 +58,7 @@ def test_fewer_nat_gateways_are_allowed_but_not_none(synthesize: Any) -> None:
     assert each - none
 
 
+@pytest.mark.further
 def test_an_existing_vpc_and_its_subnets_cannot_be_swapped(synthesize: Any) -> None:
     config = (
         '[cloud.aws]\nallowed_cidrs = []\nvpc_id = "vpc-01234567"\nprivate_subnet_ids = ["subnet-01234567"]'

@@ -142,6 +142,7 @@ def test_partitions(region: str, name: str) -> None:
     assert partition(region) == name
 
 
+@pytest.mark.further
 def test_a_private_cluster_needs_no_public_subnets(synthesize: Any) -> None:
     networks = 'allowed_cidrs = ["10.0.0.0/8"]\nmanagement_cidrs = ["10.0.0.0/8"]'
     assert synthesize(f"[cloud.aws]{EXISTING}{networks}").only("lb")["internal"] is True
@@ -165,6 +166,7 @@ def test_the_region_of_every_ecr_host(host: str, region: str) -> None:
     assert done.stdout.strip() == region
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("compute", ["fargate", "eks"])
 def test_conditions_on_an_existing_vpc_are_valid_expressions(synthesize: Any, compute: str) -> None:
     """Terraform rejects a condition that has no reference, and mistakes an unquoted id for a reference."""
@@ -182,6 +184,7 @@ def test_the_variables_must_fit_in_a_fargate_task_definition(count: int, *, fits
         section(f"[cloud.environment]\n{variables}")
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("compute", ["fargate", "ec2"])
 def test_the_plan_checks_that_the_account_owns_an_existing_vpc(compute: str, synthesize: Any) -> None:
     stack = synthesize(f'[cloud.aws]\ncompute = "{compute}"\nallowed_cidrs = []{EXISTING}')
@@ -190,6 +193,7 @@ def test_the_plan_checks_that_the_account_owns_an_existing_vpc(compute: str, syn
     assert re.fullmatch(pattern, check["condition"])
 
 
+@pytest.mark.further
 def test_fargate_takes_the_30_kb_of_variables_that_always_fitted(synthesize: Any) -> None:
     variables = "\n".join(f'SETTING_{number} = "{"x" * 3000}"' for number in range(10))
     for definition in (

@@ -192,6 +192,7 @@ def test_names_with_reserved_prefixes_are_changed(build: Callable[..., Any]) -> 
     assert all(each["name"].startswith("aether-") for each in stack.resources("ssm_document").values())
 
 
+@pytest.mark.further
 def test_a_zone_that_is_listed_twice_still_synthesizes() -> None:
     """Version 0.5.0 accepted this, so `validate` only warns."""
     zones = '["us-west-2a", "us-west-2a", "us-west-2b"]'

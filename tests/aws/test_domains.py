@@ -79,6 +79,7 @@ def test_an_existing_certificate_serves_all_names(build: Any) -> None:
     assert not stack.resources("acm_certificate")
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("kind", ["existing", "new"])
 def test_a_listener_rule_matches_all_names(kind: str, build: Any) -> None:
     def share(stack: Any, **routes: Any) -> None:
@@ -150,6 +151,7 @@ def test_adding_and_removing_a_name_leaves_the_others_alone(build: Any) -> None:
         assert not any(each.effect == "shared" or each.is_destructive for each in found.findings)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("change", [{"name": "www.example.com"}, {"certificate_arn": CERTIFICATE}])
 def test_the_review_warns_of_a_deleted_validation_record(change: dict[str, Any], build: Any) -> None:
     [finding] = [each for each in review(build, serve(), serve(**change)) if each.effect == "shared"]
@@ -158,11 +160,13 @@ def test_the_review_warns_of_a_deleted_validation_record(change: dict[str, Any],
     assert "validation-record" in finding.addresses[0]
 
 
+@pytest.mark.further
 def test_the_review_announces_another_zone(build: Any) -> None:
     findings = review(build, serve(zone_id="Z1"), serve(zone_id="Z2"))
     assert sum("moves to another zone" in each.message for each in findings) == 1
 
 
+@pytest.mark.further
 def test_the_review_blocks_a_name_that_moves_between_records(build: Any) -> None:
     renamed = serve(name="www.example.com")
     swapped = serve(name="www.example.com", additional_names=[HOST])
@@ -172,6 +176,7 @@ def test_the_review_blocks_a_name_that_moves_between_records(build: Any) -> None
         assert not any(each.is_destructive for each in review(build, old, new))
 
 
+@pytest.mark.further
 def test_a_file_reaches_its_zone_through_the_deploying_role(synthesize: Any) -> None:
     roles = [f"arn:aws:iam::{account}:role/deploy" for account in ("123456789012", "210987654321")]
     stack = synthesize(

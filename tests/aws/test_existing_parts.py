@@ -189,6 +189,7 @@ def list_permissions(stack: dict[str, Any], role_arn: str) -> Iterator[tuple[str
                     yield from ((action, resource, each.get("Condition")) for resource in each["resources"])
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("printed_with", ["own", "existing"])
 def test_the_printed_policies_allow_what_our_own_roles_allow(shops: Any, printed_with: str) -> None:
     stack = shops["own"][0]
@@ -382,6 +383,7 @@ def print_requirements(config: str, directory: Path, capsys: pytest.CaptureFixtu
     }
 
 
+@pytest.mark.further
 def test_each_key_configures_the_part_that_is_printed_for_it(
     synthesize: Any, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -400,6 +402,7 @@ def list_parts(keys: dict[str, str]) -> dict[str, str]:
     return {name: value for name, value in keys.items() if name != "ecr_repository_arn"}
 
 
+@pytest.mark.further
 def test_a_new_vpc_can_have_existing_roles_but_no_existing_groups(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -461,6 +464,7 @@ def review(old: str, new: str) -> list[Finding]:
     return list(result.findings)
 
 
+@pytest.mark.further
 def test_the_review_warns_that_new_ranges_do_not_reach_an_existing_group() -> None:
     old = with_keys(*KEYS)
     [warning] = review(old, old.replace("10.0.0.0/8", "10.1.0.0/16"))

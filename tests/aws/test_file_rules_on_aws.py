@@ -66,6 +66,7 @@ def test_the_keys_of_the_load_balancer_say_so() -> None:
     assert declared == set(passed)
 
 
+@pytest.mark.further
 def test_fargate_without_nat() -> None:
     stack = create_stack()
     network = aws.Network(stack, "network", nat_gateways=0)

@@ -66,6 +66,7 @@ def test_the_teams_roles_keep_their_settings(stack: TerraformStack) -> None:
     assert roles["explicit"] == {"assume_role_policy": "{}", "path": "/own/", "permissions_boundary": "own"}
 
 
+@pytest.mark.further
 def test_nested_settings_are_merged_and_any_binding_is_accepted(stack: TerraformStack) -> None:
     cluster = AetherCluster(name="orders", settings={"shop": {"pool": {"min": 1, "max": 2}}})
     ecs: Any = TerraformResource(stack, "platform", terraform_resource_type="aws_ecs_cluster")
@@ -106,6 +107,7 @@ def test_a_lookup_does_not_refer_to_the_teams_resource_directly(stack: Terraform
     assert not review_change({"shop": direct}, {"shop": indirect})["shop"].findings
 
 
+@pytest.mark.further
 def test_nodes_do_not_depend_on_the_checks_of_another_stack(stack: TerraformStack) -> None:
     base = TerraformStack(stack.node.root, "base")
     AwsProvider(base, "aws", region="eu-west-1")
@@ -155,6 +157,7 @@ def test_a_part_in_another_place_is_named(settings: Any, difference: str, stack:
     assert all(each.startswith("base/network must be") and f"in {difference} (" in each for each in warnings)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("characters", "is_full"), [(100, False), (8772, True)])
 def test_an_ec2_role_has_room_for_the_grants_that_fitted_in_0_11_0(
     stack: TerraformStack, characters: int, *, is_full: bool
@@ -191,6 +194,7 @@ def test_a_file_has_the_same_limit_for_policies() -> None:
     assert render_stacks([load_config_text(f"[cloud.aws]\n[cloud.secrets]\n{keys}")])
 
 
+@pytest.mark.further
 def test_a_task_has_at_most_ten_containers(stack: TerraformStack) -> None:
     nodes = add_fargate(stack)
     for number in range(9):

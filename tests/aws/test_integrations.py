@@ -44,6 +44,7 @@ def test_constructs_have_the_same_defaults_as_the_configuration_file(build: Buil
         assert not any(each["enable_execute_command"] for each in stack.resources("ecs_service").values())
 
 
+@pytest.mark.further
 def test_own_alarms_replace_the_default_ones(build: Build) -> None:
     def add(stack: Any) -> None:
         nodes = fargate(stack, file_system=False)

@@ -79,6 +79,7 @@ def test_the_quorum_alarm_also_needs_a_healthy_target(
     assert (evaluate(total["expression"], metrics) < alarm["threshold"]) == fires
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("workers", "average"), [(None, 60), (20, 50)])
 def test_missing_workers_do_not_lower_the_average(synthesize: Any, workers: int | None, average: int) -> None:
     policy = synthesize("cloud.workers_run_slices = true\n[cloud.aws]").only("appautoscaling_policy")
@@ -89,6 +90,7 @@ def test_missing_workers_do_not_lower_the_average(synthesize: Any, workers: int 
     assert evaluate(metrics[-1]["expression"], dict(values)) == average
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("core", "workers", "demand"),
     [
@@ -112,6 +114,7 @@ def test_standalone_workers_scale_from_and_to_zero(
     assert evaluate(result["expression"], values) == demand
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("compute", "metric", "updating", "lost"),
     [("fargate", "UnHealthyHostCount", [1], [3]), ("eks", "pod_status_ready", [1, 1, 0], [0, 0, None])],
@@ -129,7 +132,7 @@ def test_standalone_workers_do_not_hide_a_lost_quorum(
         assert (evaluate(total["expression"], metrics) >= alarm["threshold"]) == fires
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("compute", "metric"),
     [

@@ -39,6 +39,7 @@ def test_a_file_admits_only_the_list_and_on_one_port(synthesize: Any) -> None:
     assert any(each["type"] == "A" for each in stack.resources("route53_record").values())
 
 
+@pytest.mark.further
 def test_diff_names_the_list_and_the_rule_that_it_replaces() -> None:
     [review] = review_change(synthesized_stacks("[cloud.aws]"), synthesized_stacks(ONLY_LIST)).values()
     report = "\n".join(describe_review("aws", review))
@@ -72,6 +73,7 @@ def test_cloudfront_leaves_room_for_five_rules(ranges: int, *, warns: bool) -> N
     assert any("security group rules" in each.message for each in warnings) == warns
 
 
+@pytest.mark.further
 def test_a_public_construct_admits_only_the_list(build: Any) -> None:
     stack = build(
         lambda scope: aws.FargateCluster(

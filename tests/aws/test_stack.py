@@ -229,6 +229,7 @@ def test_another_zone_does_not_change_the_existing_subnets(synthesize: Any, fewe
     assert not any(one.overlaps(other) for one in networks for other in networks if one is not other)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("nat", "gateways"), [("", 3), ('\nnat = "single"', 1), ('\nnat = "none"', 0)])
 def test_nat_gateways(synthesize: Any, nat: str, gateways: int) -> None:
     stack = synthesize(f"[cloud.aws]{nat}")
@@ -265,17 +266,20 @@ def test_the_cli_can_tunnel_to_examples_with_a_private_management_api(example: s
     assert {service["enable_execute_command"] for service in services} == {True}
 
 
+@pytest.mark.further
 def test_private_networks_need_no_public_load_balancer(synthesize: Any) -> None:
     stack = synthesize('[cloud.aws]\nallowed_cidrs = ["10.0.0.0/8"]')
     assert stack.only("lb")["internal"] is True
 
 
+@pytest.mark.further
 def test_there_is_no_load_balancer_without_allowed_cidrs(synthesize: Any) -> None:
     stack = synthesize(ISOLATED)
     assert not stack.resources("lb")
     assert stack.document["output"]["application_url"]["value"] == ""
 
 
+@pytest.mark.further
 def test_a_domain_gets_a_certificate_and_a_record(synthesize: Any) -> None:
     stack = synthesize('[cloud]\ndomain = "aether.example.com"\n[cloud.aws]')
     assert stack.document["output"]["application_url"]["value"] == "https://aether.example.com"
@@ -284,6 +288,7 @@ def test_a_domain_gets_a_certificate_and_a_record(synthesize: Any) -> None:
     assert ports == {80: "HTTP", 443: "HTTPS"}
 
 
+@pytest.mark.further
 def test_ec2_needs_no_ec2messages_endpoint(synthesize: Any) -> None:
     """Regions launched since 2024 lack the service, and the SSM agent uses `ssmmessages` instead."""
     endpoints = synthesize(EXAMPLES["ec2-private"]).resources("vpc_endpoint").values()
@@ -298,6 +303,7 @@ def test_some_endpoints_have_another_name_in_china(synthesize: Any) -> None:
     assert special == {".ecr.api", ".ecr.dkr"}
 
 
+@pytest.mark.further
 def test_no_existing_ecs_cluster_is_adopted(synthesize: Any) -> None:
     """CreateCluster returns an existing cluster of the same name, so the log group must fail first."""
     stack = synthesize(EXAMPLES["aws-production"])
@@ -307,6 +313,7 @@ def test_no_existing_ecs_cluster_is_adopted(synthesize: Any) -> None:
     assert (cluster["name"], log_group["name"]) == ("aether-shop", "/aether/shop")
 
 
+@pytest.mark.further
 def test_nodes_can_use_an_ecr_pull_through_cache(synthesize: Any) -> None:
     image = "123456789012.dkr.ecr.us-west-2.amazonaws.com/ghcr/pragmaticalabs/aether-node:1.0.0-alpha"
     stack = synthesize(f'cloud.image = "{image}"\n[cloud.aws]')
@@ -317,6 +324,7 @@ def test_nodes_can_use_an_ecr_pull_through_cache(synthesize: Any) -> None:
 # Non-destructive changes
 
 
+@pytest.mark.further
 def test_switching_between_a_zone_count_and_zone_names_keeps_the_subnets(synthesize: Any) -> None:
     numbers = synthesize("[cloud.aws]\navailability_zones = 3").document
     names = synthesize(
@@ -355,6 +363,7 @@ def test_eks_node_groups_stay_in_their_zones(synthesize: Any) -> None:
 # AWS constraints
 
 
+@pytest.mark.further
 def test_the_egress_rule_for_the_vpc_is_not_duplicated(synthesize: Any) -> None:
     stack = synthesize('[cloud.aws]\negress_cidrs = ["10.0.0.0/16", "10.0.0.0/8"]')
     rules = stack.resources("vpc_security_group_egress_rule").values()
@@ -395,6 +404,7 @@ def test_ec2_nodes_wait_for_the_gate_of_the_previous_instance(synthesize: Any) -
     assert [len(gates & set(nodes[name]["depends_on"])) for name in ("node-2", "node-3")] == [1, 1]
 
 
+@pytest.mark.further
 def test_a_relocated_node_keeps_its_service_and_may_run_in_any_other_zone(synthesize: Any) -> None:
     home, away = (
         synthesize(f"[cloud.aws]\n{line}").resources("ecs_service")

@@ -34,12 +34,13 @@ def container_definitions(arguments: Arguments) -> list[str]:
     return [each["container_definitions"] for each in definitions.values()]
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize("arguments", REFERENCES.values(), ids=REFERENCES)
 def test_referenced_values_have_room(arguments: Arguments) -> None:
     assert all(SUPERVISOR_VARIABLE in each for each in container_definitions(arguments))
 
 
+@pytest.mark.further
 def test_small_settings_need_no_stored_supervisor() -> None:
     definitions = container_definitions(
         lambda value: {"environment": {"REGION": "eu"}, "secrets": {"PASSWORD": value.string_value}}
@@ -86,7 +87,7 @@ def list_optional_statements(document: dict[str, Any]) -> list[str]:
     return [sid for sid in ("PullGuardDuty", "ReadSupervisor") if sid in policies]
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("settings_bytes", "policy_bytes", "kept"),
     [
@@ -112,7 +113,7 @@ def list_secrets(number: int) -> dict[str, str]:
     return {f"S{each}": f"arn:aws:ssm:eu-west-1:123456789012:parameter/{each}" for each in range(number)}
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("arguments", "warning", "stored"),
     [

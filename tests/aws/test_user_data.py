@@ -69,6 +69,7 @@ def test_the_previous_worker_document_outlives_a_failed_update(synthesize: Any) 
     assert f"aws_ssm_document.{name}" in find_dependencies(stack.document)[f"aws_autoscaling_group.{group}"]
 
 
+@pytest.mark.further
 def test_large_settings_move_the_programs_to_a_document_that_outlives_a_failed_update(
     synthesize: Any,
 ) -> None:

@@ -71,6 +71,7 @@ def test_clusters_in_one_subnet_get_different_addresses(shop: dict[str, Any]) ->
     assert len({each["private_ip_address"] for each in addresses}) == 2
 
 
+@pytest.mark.further
 def test_the_subnet_security_group_allows_the_clients_of_all_clusters(shop: dict[str, Any]) -> None:
     (association,) = shop["resource"]["azurerm_subnet_network_security_group_association"].values()
     group = association["network_security_group_id"].replace(".id}", ".name}")
@@ -126,6 +127,7 @@ def test_the_zonal_argument_of_a_registry_is_deprecated() -> None:
     assert caught[0].filename == __file__
 
 
+@pytest.mark.further
 def test_a_vm_cluster_requires_a_provider_whose_key_vault_api_is_not_retiring(tmp_path: Path) -> None:
     app = App(outdir=str(tmp_path))
     stack = new_stack(app, "shop")

@@ -39,7 +39,7 @@ def test_a_file(cloud: str, azure: str, *, is_warned: bool) -> None:
     assert any(WARNING in str(each) for each in warnings) == is_warned
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("arguments", "expected"),
     [({}, [WARNING]), ({"min_nodes": 4}, []), ({"scaling": None}, []), ({"managed": True}, [])],

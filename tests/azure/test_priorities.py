@@ -91,6 +91,7 @@ def test_the_newer_rules_of_the_cluster_give_way(shop: Shop) -> None:
     assert "uses the priority 172 instead of 170" in shop.messages("older")
 
 
+@pytest.mark.further
 def test_a_deployed_rule_moves_before_its_priority_is_reused(shop: Shop) -> None:
     rules = shop.rules("older")
     moved = f"azurerm_network_security_rule.{rules['from-scrapers-aether']['id']}"

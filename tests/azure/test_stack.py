@@ -79,6 +79,7 @@ def test_aks_nodes_allow_only_each_other_and_clients(synthesize: Synthesize) -> 
     }
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("config", [AKS, VM], ids=["aks", "vm"])
 def test_private_ranges_get_an_internal_load_balancer(synthesize: Synthesize, config: str) -> None:
     stacks = synthesize(f'{config}allowed_cidrs = ["10.0.0.0/8"]\nload_balancer_ip = "10.0.60.1"')
@@ -266,6 +267,7 @@ def test_the_registry_keeps_untagged_images(stacks: dict[str, Any]) -> None:
         assert registry.get("retention_policy_in_days", 0) == 0
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("seconds", "minutes"), [("", 4), ("idle_timeout_seconds = 3599", 60)])
 def test_the_idle_timeout_is_configurable(synthesize: Synthesize, seconds: str, minutes: int) -> None:
     rules = resources(synthesize(f"{VM}{seconds}")["azure"], "lb_rule")
@@ -310,6 +312,7 @@ def test_the_kubernetes_api_is_private_unless_networks_are_authorized(synthesize
     assert "azurerm_public_ip" in machines
 
 
+@pytest.mark.further
 def test_a_private_cluster_may_link_its_dns_zone_to_an_existing_network(synthesize: Synthesize) -> None:
     scopes = [
         each["scope"]
@@ -502,6 +505,7 @@ def test_the_manager_keys_can_share_a_vault_with_other_secrets(
     assert sum("/secrets/" in each["scope"] for each in resources(stack, "role_assignment")) == roles
 
 
+@pytest.mark.further
 def test_the_manager_can_run_on_the_system_pool(synthesize: Synthesize) -> None:
     deployments = synthesize(MANAGED_AKS)["azure-workload"]["resource"]["kubernetes_deployment_v1"]
     (manager,) = (each for name, each in deployments.items() if name.startswith("manager"))
@@ -582,6 +586,7 @@ def test_a_resource_whose_creation_fails_stays_in_the_state(synthesize: Synthesi
     assert features["persist_id_on_create_before_polling_for_completion"] is True
 
 
+@pytest.mark.further
 def test_a_bastion_in_an_existing_network_reaches_the_nodes(synthesize: Synthesize) -> None:
     stack = synthesize(ROOT / "tests/configs/azure-vm-existing.toml")["azure"]
     ((prefix,), port) = sources(stack)["from-bastion"]

@@ -242,6 +242,7 @@ def test_a_change_without_provider_facts_is_unknown() -> None:
     assert list_findings({"aws": backend_stack({})}, {"aws": backend_stack({}, 2)}) == ["unknown"]
 
 
+@pytest.mark.further
 def test_a_workload_reads_an_hcp_workspace_without_its_project(synthesize: Any) -> None:
     state = "cloud.state = { backend = 'cloud', organization = 'acme', workspaces = { name = 'a', project = 'b' } }"
     workload = synthesize(f"{state}\ncloud.aws.compute = 'eks'")["aws-workload"]

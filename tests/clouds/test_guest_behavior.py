@@ -150,6 +150,7 @@ def test_a_tagging_aspect_reaches_our_own_bindings() -> None:
     assert repository["freeform_tags"] == {"team": "shop", "stage": "test"}
 
 
+@pytest.mark.further
 def test_a_team_can_enable_a_google_api_under_our_id() -> None:
     stack = new_stack("gcp")
     ProjectService(stack, "compute-api", service="compute.googleapis.com")
@@ -247,6 +248,7 @@ def test_oracle_s_adjustable_limits_are_warnings() -> None:
     assert "the default limit of 120" in warnings
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("certificate_name", [None, "bought"])
 def test_a_domain_in_another_digitalocean_account_needs_a_certificate(certificate_name: str | None) -> None:
     stack = new_stack("digitalocean")

@@ -89,7 +89,7 @@ def assert_separate(clusters: list[Neighbor]) -> None:
     assert not problems, "\n".join(sorted(problems))
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize(("cloud", "compute"), BASIC_EXAMPLES)
 def test_three_clusters_are_separate(cloud: str, compute: str) -> None:
     # A cluster has either a manager or an autoscaler. Only Oracle's autoscaler selects VMs by name.

@@ -96,7 +96,7 @@ def test_the_review_warns_once_that_the_nodes_lack_them(synthesize: Any) -> None
         assert [each.removesuffix(f". {NO_STORE}") for each in about_roles] == warnings
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("arguments", "stored_in", "remedy"),
     [

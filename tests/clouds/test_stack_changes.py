@@ -115,6 +115,7 @@ def test_reordering_allow_to_and_grant_changes_nothing(cloud: str) -> None:
     assert dict(list_blocks(new)) == dict(list_blocks(old))
 
 
+@pytest.mark.further
 def test_an_id_that_two_stacks_have_is_rejected_instead_of_losing_a_rule() -> None:
     app = App(outdir=mkdtemp())
     class_ = load("cdktf_cdktf_provider_aws.security_group.SecurityGroup")

@@ -96,6 +96,7 @@ def test_changing_the_mode_restarts_no_core_node(synthesize: Any, name: str) -> 
         assert any("the core nodes must run all" in each.message for each in findings) == (new is forwarding)
 
 
+@pytest.mark.further
 def test_no_service_sends_management_requests_to_a_worker(synthesize: Any) -> None:
     stacks = synthesize(f'[cloud]\n{STANDALONE}\n[cloud.kubernetes]\nmanagement_cidrs = ["10.0.0.0/8"]')
     pod = find_block(stacks, "kubernetes_deployment_v1")["spec"]["template"]

@@ -131,7 +131,7 @@ def test_a_node_waits_longer_than_the_load_balancer(text: str, expected: str | N
     assert tomllib.loads(cluster.settings_file)["app-http"].get("forward_timeout") == expected
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize(
     "path",
     ["aws.FargateCluster", "azure.VmCluster", "digitalocean.DoksCluster", "digitalocean.VmCluster", "gcp.GkeCluster",

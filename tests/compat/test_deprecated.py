@@ -22,6 +22,7 @@ def test_watch_container_attributes(name, expected):
     assert caught[0].filename == __file__
 
 
+@pytest.mark.further
 def test_runtime_is_an_alias_of_manager_settings():
     from aether_infra.aws import FargateCluster
 

@@ -58,11 +58,13 @@ def test_a_released_manager_replaces_no_worker(version: str, runtime: dict[str, 
     assert not remains
 
 
+@pytest.mark.further
 def test_the_manager_construct_keeps_the_policy_of_our_output(runtime: dict[str, Any]) -> None:
     assert read_scaling(runtime)
     assert for_standalone_workers(runtime) == runtime
 
 
+@pytest.mark.further
 def test_the_manager_construct_adapts_the_settings_of_a_teams_stack() -> None:
     stack = TerraformStack(App(), "team")
     cluster = AetherCluster(name="orders", max_nodes=5, worker_mode="standalone")

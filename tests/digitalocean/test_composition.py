@@ -31,6 +31,7 @@ def test_shared_parts_do_not_refer_to_the_clusters(documents: dict[str, Any]) ->
     assert {"digitalocean_record", "digitalocean_certificate"} <= documents["shop"]["resource"].keys()
 
 
+@pytest.mark.further
 def test_the_provider_alias_reaches_every_block(documents: dict[str, Any]) -> None:
     shop = documents["shop"]
     blocks = [*shop["resource"].items(), *shop["data"].items()]

@@ -53,6 +53,7 @@ def test_firewalls_allow_only_nodes_load_balancers_and_operators(synthesize: Syn
         assert stack["resource"]["digitalocean_firewall"][name_of(before)] == first
 
 
+@pytest.mark.further
 def test_a_load_balancer_for_private_ranges_has_no_public_address(synthesize: Synthesize) -> None:
     keys = 'allowed_cidrs = ["0.0.0.0/0"]\nmanagement_cidrs = ["10.0.0.0/8"]'
     stack = synthesize(f"{VM}{keys}")["digitalocean"]
@@ -60,6 +61,7 @@ def test_a_load_balancer_for_private_ranges_has_no_public_address(synthesize: Sy
     assert networks == {"aether-application": "EXTERNAL", "aether-management": "INTERNAL"}
 
 
+@pytest.mark.further
 def test_changing_the_compute_type_keeps_the_load_balancer(synthesize: Synthesize) -> None:
     doks, vm = (synthesize(config)["digitalocean"]["resource"] for config in (DOKS, VM))
     assert doks["digitalocean_loadbalancer"].keys() == vm["digitalocean_loadbalancer"].keys()
@@ -84,6 +86,7 @@ def test_no_apply_stops_two_core_nodes_at_once(synthesize: Synthesize) -> None:
         assert "aether-protected" not in droplet["tags"]
 
 
+@pytest.mark.further
 def test_droplets_get_no_credentials_for_public_images(synthesize: Synthesize) -> None:
     assert not resources(synthesize(VM)["digitalocean"], "container_registry_docker_credentials")
     own_image = ROOT / "tests/configs/digitalocean-vm-minimal.toml"
@@ -98,6 +101,7 @@ def test_droplets_always_have_an_ssh_key(synthesize: Synthesize) -> None:
     assert "22" not in {rule["port_range"] for rule in resources(stack, "firewall")[0]["inbound_rule"]}
 
 
+@pytest.mark.further
 def test_the_manager_is_not_tagged_as_a_node(synthesize: Synthesize) -> None:
     config = ROOT / "tests/configs/digitalocean-vm-manager.toml"
     stack = synthesize(config)["digitalocean"]
@@ -116,11 +120,13 @@ def test_retiring_nodes_are_not_protected(synthesize: Synthesize) -> None:
     assert sum("aether-protected" in droplet["tags"] for droplet in resources(five, "droplet")) == 3
 
 
+@pytest.mark.further
 def test_requests_use_the_configured_idle_timeout(synthesize: Synthesize) -> None:
     (balancer,) = resources(synthesize(f"{VM}idle_timeout_seconds = 600")["digitalocean"], "loadbalancer")
     assert balancer["http_idle_timeout_seconds"] == 600
 
 
+@pytest.mark.further
 def test_authorizing_all_addresses_disables_the_control_plane_firewall(synthesize: Synthesize) -> None:
     (cluster,) = resources(
         synthesize(f'{DOKS}authorized_cidrs = ["0.0.0.0/0"]')["digitalocean"], "kubernetes_cluster"

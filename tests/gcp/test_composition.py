@@ -27,6 +27,7 @@ def test_shared_parts_do_not_refer_to_the_clusters(documents: dict[str, Any]) ->
     assert len(documents["shop"]["resource"]["google_dns_record_set"]) == 1
 
 
+@pytest.mark.further
 def test_the_provider_alias_reaches_every_block(documents: dict[str, Any]) -> None:
     shop = documents["shop"]
     blocks = [*shop["resource"].items(), *shop["data"].items()]

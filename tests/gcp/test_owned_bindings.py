@@ -40,6 +40,7 @@ def list_conditional(stack: dict[str, Any]) -> list[str]:
     return sorted(each.get("secret_id", each["role"]) for each in blocks if "condition" in each)
 
 
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("class_name", "arguments", "expected"),
     [
@@ -60,6 +61,7 @@ def test_the_manual_and_the_api_reference_say_what_conditions_mean_for_gcloud() 
         assert all(each in text for each in ("add-iam-policy-binding", "--condition=None", "0.11.0"))
 
 
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize("id_", ["shop", "moved"])
 def test_the_unconditional_bindings_are_forgotten(id_: str, monkeypatch: pytest.MonkeyPatch) -> None:
     new = render("GkeCluster", id_=id_)

@@ -60,6 +60,7 @@ def test_the_firewall_allows_only_nodes_and_the_listed_ranges(synthesize: Synthe
     assert template["network_interface"][0].keys() == {"subnetwork"}  # no public address
 
 
+@pytest.mark.further
 def test_private_ranges_get_an_internal_load_balancer(synthesize: Synthesize) -> None:
     stack = synthesize(f'{VM}allowed_cidrs = ["10.0.0.0/8"]')["gcp"]
     rules = resources(stack, "google_compute_forwarding_rule")
@@ -125,6 +126,7 @@ def test_every_resource_waits_for_its_api(stacks: dict[str, Any]) -> None:
             assert {name_of(each) for each in resource["depends_on"]} & apis.keys(), type_
 
 
+@pytest.mark.further
 def test_a_kms_key_waits_for_the_service_agents_that_use_it(synthesize: Synthesize) -> None:
     """Google creates an agent shortly after its API is enabled, and rejects a role binding for a missing one."""
     stack = synthesize(ROOT / "apps/examples/gcp-production.toml")["gcp"]
@@ -135,12 +137,14 @@ def test_a_kms_key_waits_for_the_service_agents_that_use_it(synthesize: Synthesi
         assert before & stack["resource"]["google_compute_router_nat"].keys()  # takes a minute
 
 
+@pytest.mark.further
 def test_a_custom_role_waits_for_the_api_that_creates_it(synthesize: Synthesize) -> None:
     stack = synthesize(ROOT / "tests/configs/gcp-vm-manager.toml")["gcp"]
     roles = resources(stack, "google_project_iam_custom_role")
     assert [role["depends_on"] for role in roles] == [["google_project_service.iam-api"]] * 2
 
 
+@pytest.mark.further
 def test_the_internal_gke_load_balancer_is_reachable_from_other_regions(synthesize: Synthesize) -> None:
     workload = synthesize(GKE.replace(" }", ', allowed_cidrs = ["10.0.0.0/8"] }'))["gcp-workload"]
     (service,) = (
@@ -199,6 +203,7 @@ def test_the_manager_has_least_privilege(synthesize: Synthesize) -> None:
     )
 
 
+@pytest.mark.further
 def test_requests_use_the_configured_idle_timeout(synthesize: Synthesize) -> None:
     (default,) = resources(synthesize(VM)["gcp"], "google_compute_backend_service")
     (longer,) = resources(
@@ -268,6 +273,7 @@ def test_the_default_node_pool_fits_the_ssd_quota_of_a_new_project(synthesize: S
     assert 3 * cluster["node_config"]["disk_size_gb"] <= 250
 
 
+@pytest.mark.further
 def test_the_default_node_pool_is_shielded_only_if_its_machine_type_supports_it(
     synthesize: Synthesize,
 ) -> None:
@@ -293,6 +299,7 @@ def test_empty_labels_are_rejected() -> None:
         load_config_text(f'cloud.tags = {{ team = "" }}\n{GKE}')
 
 
+@pytest.mark.further
 def test_the_name_of_a_new_zone_begins_with_a_letter(synthesize: Synthesize) -> None:
     """Source: `ManagedZone.name` in the discovery document of Cloud DNS."""
     stack = synthesize(f'cloud.domain = "24shop.example.com"\n{GKE}')["gcp"]
@@ -301,6 +308,7 @@ def test_the_name_of_a_new_zone_begins_with_a_letter(synthesize: Synthesize) -> 
     ]
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("network", ["10.50.0.0/16", "198.51.100.0/24"])
 def test_the_page_names_the_address_of_the_management_api(synthesize: Synthesize, network: str) -> None:
     stack = synthesize(VM.replace("10.50.0.0/16", network))["gcp"]
@@ -374,6 +382,7 @@ def test_a_binding_is_deleted_only_if_no_variable_reads_its_secret(synthesize: S
     assert actions("OLD", "new") == {("no-op",), ("create",), ("delete",)}
 
 
+@pytest.mark.further
 def test_the_log_bucket_receives_the_logs_of_every_vm(synthesize: Synthesize) -> None:
     stack = synthesize(VM.replace("[cloud]\n", "[cloud]\nlog_retention_days = 90\n"))["gcp"]
     (sink,) = resources(stack, "logging_project_sink")

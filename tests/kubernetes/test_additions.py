@@ -191,6 +191,7 @@ class Edit:
             self._function(node.stateful_set)
 
 
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     "edit",
     [

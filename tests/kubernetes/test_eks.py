@@ -26,6 +26,7 @@ def test_each_zone_has_a_node_group_that_starts_empty_in_an_existing_cluster(syn
         assert groups[name]["scaling_config"] == {"min_size": 0, "desired_size": size, "max_size": 10}
 
 
+@pytest.mark.further
 def test_the_token_command_overrides_the_output_format_of_the_profile(synthesize: Any) -> None:
     (provider,) = synthesize(EKS)["aws-workload"]["provider"]["kubernetes"]
     assert provider["exec"]["args"][-2:] == ["--output", "json"]

@@ -17,7 +17,7 @@ def list_ports(rules: list[Any]) -> list[list[int]]:
     return [[int(each["port"]) for each in rule.get("ports", ())] for rule in rules]
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("arguments", "tunnel"),
     [

@@ -169,6 +169,7 @@ def test_keys_are_generated_and_never_stored_by_terraform(everything: Document) 
     assert keys["data_wo"]["AETHER_API_KEY"] in keys["data_wo"]["AETHER_API_KEYS"]
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("given", ["AETHER_API_KEYS", "AETHER_API_KEY"])
 def test_configured_secrets_replace_only_themselves(given: str) -> None:
     """Without a list of keys, a node would accept unauthenticated requests."""
@@ -179,6 +180,7 @@ def test_configured_secrets_replace_only_themselves(given: str) -> None:
     assert variables[generated] == {"secret_key_ref": {"name": "aether-keys", "key": generated}}
 
 
+@pytest.mark.further
 def test_only_a_trial_puts_core_nodes_on_one_host(workload: Any) -> None:
     usual, trial = (
         core_pod(workload(f"[cloud.kubernetes]\nsingle_host = {each}")) for each in ("false", "true")
@@ -238,6 +240,7 @@ def test_the_number_of_workers_stays_between_its_limits(
     )
 
 
+@pytest.mark.further
 def test_a_fixed_number_of_core_nodes_has_no_workers() -> None:
     assert "kubernetes_horizontal_pod_autoscaler_v2" not in declare(core_nodes=5)["resource"]
 
@@ -276,6 +279,7 @@ def test_a_change_of_settings_replaces_the_pods(everything: Document) -> None:
     assert digest.startswith(f"${{sha256(jsonencode([merge(kubernetes_config_map_v1.{settings}.data,")
 
 
+@pytest.mark.further
 def test_a_sidecar_runs_beside_every_node_with_its_values_intact() -> None:
     stack = TerraformStack(App(), "team")
     workload = AetherWorkload(stack, "orders", image="node:1", max_nodes=5)
@@ -292,6 +296,7 @@ def test_a_sidecar_runs_beside_every_node_with_its_values_intact() -> None:
         assert pod["container"][1]["env"][0] == {"name": "A", "value": "$$(B) $${c}"}
 
 
+@pytest.mark.further
 def test_grant_binds_one_role_to_the_nodes_and_mounts_their_token(everything: Document) -> None:
     assert core_pod(everything)["automount_service_account_token"] is False
     stack = TerraformStack(App(), "team")
@@ -336,6 +341,7 @@ def test_allowed_cidrs_and_namespaces_reach_a_cluster_ip_service(workload: Any) 
     assert find(document, "network_policy_v1", "aether-from-edge")
 
 
+@pytest.mark.further
 def test_the_cli_is_told_about_keys_from_the_secret_store() -> None:
     stored = StoredSecrets(provider="aws", parameters={}, objects={"AETHER_CLIENT_KEY": "client"})
     document = declare(secrets={"AETHER_API_KEY": "mine/key"}, stored_secrets=stored)

@@ -37,7 +37,7 @@ def start(name: str, runtime: dict[str, Any]) -> None:
     create_manager(runtime, Mock(), ":memory:").journal.close()
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize("name", CONFIGS)
 def test_output_is_compatible_with_current_and_older_managers(name: str, synthesize: Any) -> None:
     # Older managers must not scale standalone workers: see `compat/older_managers.py`.

@@ -14,6 +14,7 @@ from aether_infra.aws.constructs.lambda_function import read_sources
 ROOT = Path(__file__).parents[2]
 
 
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("cloud", "config"),
     [
@@ -41,6 +42,7 @@ def test_oke_nodes_can_pull_images(synthesize: Any) -> None:
         assert required - role_permissions.granted_instance_permissions("oracle", stack) == set()
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("function", "role"), [("rollout_gate", "rollout-gate")])
 def test_function_role_allows_its_calls(function: str, role: str, synthesize: Any) -> None:
     stack = synthesize(ROOT / "apps/examples/aws-manager.toml")["aws"]

@@ -314,6 +314,7 @@ def test_invalid_keys_are_rejected(text: str) -> None:
         ApiKeys(text)
 
 
+@pytest.mark.further
 def test_cli_does_not_ask_an_older_manager_to_terminate_a_core_vm(monkeypatch: pytest.MonkeyPatch) -> None:
     node = {"node_id": "node-1", "role": "core", "machine_type": "s-4vcpu-8gb"}
     responses = {"/cluster": {"place": "digitalocean fra1"}, "/nodes/node-1": node}

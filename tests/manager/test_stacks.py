@@ -25,7 +25,7 @@ max_nodes = 5
 """
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("nodes", "manager"),
     [
@@ -42,6 +42,7 @@ def test_gcp_manager_uses_the_arm_family_of_the_nodes(nodes: str, manager: str, 
     assert machine_type == manager
 
 
+@pytest.mark.further
 def test_manager_may_create_workers_in_the_network_of_another_project(synthesize: Any) -> None:
     resources = synthesize(SHARED_NETWORK.format("e2-standard-4"))["gcp"]["resource"]
     members = resources["google_compute_subnetwork_iam_member"]
@@ -62,6 +63,7 @@ def test_manager_on_google_cloud_may_resize_only_the_group_of_its_workers(synthe
     assert binding["parent"].endswith(f".{group}.instance_group_manager_id}}")
 
 
+@pytest.mark.further
 def test_journal_volume_meets_every_clouds_minimum_size(synthesize: Any) -> None:
     """The minimum for Hyperdisk Balanced is 4 GiB: https://cloud.google.com/compute/docs/disks/hyperdisks"""
     [stack] = synthesize(ROOT / "tests/configs/kubernetes-manager.toml").values()

@@ -129,6 +129,7 @@ def cut_off(cluster: StandaloneCluster) -> None:
     cluster.aether.unreachable |= addresses
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("workers", "busy_nodes"), [(4, 9), (9, 1)], ids=["saturated", "idle at max_nodes"])
 def test_workers_are_replaced_even_if_all_are_dead(workers: int, busy_nodes: int) -> None:
     async def scenario() -> None:
@@ -160,6 +161,7 @@ def test_a_manager_that_can_reach_no_worker_terminates_only_one() -> None:
     run(scenario)
 
 
+@pytest.mark.further
 def test_a_failed_worker_is_replaced_but_its_successors_only_slowly() -> None:
     async def scenario() -> None:
         cluster = create_standalone_cluster(min_nodes=4)
@@ -179,6 +181,7 @@ def test_a_failed_worker_is_replaced_but_its_successors_only_slowly() -> None:
     run(scenario)
 
 
+@pytest.mark.further(except_first=True)
 @pytest.mark.parametrize(
     ("old", "new", "closed"),
     [

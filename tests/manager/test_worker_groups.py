@@ -70,6 +70,7 @@ def test_empties_the_managed_instance_group() -> None:
         assert [node.role for node in fake.nodes.list_nodes()] == ["core"] * 3
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("cloud", ["azure", "oracle"])
 def test_empties_the_group_and_keeps_all_other_nodes(cloud: str, synthesize: Any) -> None:
     with open_deployment(cloud) as fake:

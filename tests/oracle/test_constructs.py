@@ -66,6 +66,7 @@ def test_clusters_in_one_subnet_get_different_addresses(shop: dict[str, Any]) ->
     assert len(set(names)) == len(names) == 5
 
 
+@pytest.mark.further
 def test_policies_use_the_credentials_of_the_aliased_provider(shop: dict[str, Any]) -> None:
     profiles = {
         f"oci.{each.get('alias')}": each.get("config_file_profile") for each in shop["provider"]["oci"]

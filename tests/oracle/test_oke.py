@@ -32,6 +32,7 @@ def test_an_expired_kubernetes_version_gets_a_warning(version: str, warnings: in
     assert len(list(config.expiry_warnings(date(2026, 12, 25)))) == warnings
 
 
+@pytest.mark.further
 def test_data_volumes_get_the_tags(synthesize: Any) -> None:
     stack = synthesize(EXAMPLES / "oracle-production.toml")["oracle"]
     (cluster,) = stack["resource"]["oci_containerengine_cluster"].values()

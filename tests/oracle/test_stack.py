@@ -148,6 +148,7 @@ def test_core_nodes_are_created_one_at_a_time(synthesize: Synthesize) -> None:
         assert instances[instance]["depends_on"] == [f"oci_core_instance.{previous}"]
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("config", "seconds"), [(VM, "60"), (CUSTOM_VM, "3600")], ids=["default", "custom"])
 def test_the_idle_timeout_is_configurable(synthesize: Synthesize, config: str, seconds: str) -> None:
     listeners = resources(synthesize(config)["oracle"], "load_balancer_listener")
@@ -266,6 +267,7 @@ def test_destructive_changes_are_blocked(
     assert any(reason in each for each in rejections) if reason else not rejections, rejections
 
 
+@pytest.mark.further
 def test_volumes_and_the_manager_can_use_a_vault_key(synthesize: Synthesize) -> None:
     stack = synthesize(f"{MANAGER.read_text('utf-8')}{KEY}")["oracle"]
     policies, before = stack["resource"]["oci_identity_policy"], find_dependencies(stack)
@@ -301,7 +303,7 @@ def test_chicago_has_three_availability_domains(synthesize: Synthesize) -> None:
     assert len({each["availability_domain"] for each in volumes}) == 3
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize(("shape", "attachment"), [("", "paravirtualized"), (METAL, "iscsi")])
 def test_the_volume_attachment_type_matches_the_shape(
     synthesize: Synthesize, shape: str, attachment: str
@@ -312,6 +314,7 @@ def test_the_volume_attachment_type_matches_the_shape(
     assert storage["parameters"]["attachment-type"] == attachment
 
 
+@pytest.mark.further
 def test_the_manager_has_no_shape_config_for_a_fixed_shape(synthesize: Synthesize) -> None:
     instances = resources(synthesize(f'{MANAGED}machine_type = "VM.Standard2.1"')["oracle"], "core_instance")
     assert [each["shape"] for each in instances if "shape_config" not in each] == ["VM.Standard2.1"]
@@ -339,6 +342,7 @@ def test_warns_that_a_private_oke_address_gets_no_dns_record() -> None:
         assert not warnings(config)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("config", "is_arm"),
     [(ROOT / "tests/configs/oracle-private.toml", True), (f'{OKE}shape = "VM.GPU.A10.1"', False)],
@@ -382,6 +386,7 @@ def test_the_key_waits_until_the_host_name_of_the_vault_resolves(synthesize: Syn
     assert key["management_endpoint"] in provisioner["local-exec"]["command"]
 
 
+@pytest.mark.further
 def test_the_generated_keys_remain_when_you_provide_your_own(synthesize: Synthesize) -> None:
     """Existing instances read them at every start."""
     own = f'{VM}\n[cloud.secrets]\nAETHER_API_KEYS = "ocid1.vaultsecret.oc1..keys"'

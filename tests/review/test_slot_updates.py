@@ -10,6 +10,7 @@ from aether_infra.review.predict import predict_plans
 from aether_infra.synth import render_stacks
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("tag", "is_outage"), [("1.0.0-alpha", False), ("1.0.0-rc5", True)])
 def test_a_changed_setting_is_an_outage_only_with_slots(tag: str, *, is_outage: bool) -> None:
     text = f'cloud.image = "ghcr.io/pragmaticalabs/aether-node:{tag}"\nfeature.level = %d\n[cloud.aws]'

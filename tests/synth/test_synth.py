@@ -75,6 +75,7 @@ def test_the_copy_for_scanners_has_no_moved_blocks(tmp_path: Path) -> None:
     assert copy["resource"]["aws_ecs_service"] == stack["resource"]["aws_ecs_service"]
 
 
+@pytest.mark.further
 def test_a_state_conflict_names_the_file_that_causes_it(tmp_path: Path) -> None:
     state = '[cloud.state]\nbackend = "s3"\nbucket = "states"\nkey = "aether.tfstate"\n'
     old, innocent, new = (

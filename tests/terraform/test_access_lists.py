@@ -137,6 +137,7 @@ def test_a_file_for_droplets_can_follow_the_remedy() -> None:
     assert all(value in json.dumps(stacks) for value in VARIABLES.values())
 
 
+@pytest.mark.further
 def test_warns_of_forwarding_workers_in_the_terms_of_arguments() -> None:
     warning = "public_routes: does not apply to forwarding workers"
     assert f"{warning}, which keep these routes closed" in list_warnings(add_workload(**LISTS))
@@ -184,6 +185,7 @@ OWN_KEYS = dict.fromkeys(sorted(KEY_VARIABLES), ARN)
 """A stack on Fargate that generates no key adds no secret for the repairs by itself."""
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(
     ("cause", "message", "remedy"),
     [

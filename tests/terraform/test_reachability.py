@@ -109,7 +109,7 @@ def test_a_cloud_with_a_load_balancer_for_each_port_needs_no_warning() -> None:
     assert range_warnings(load("digitalocean", management_cidrs=PRIVATE)) == []
 
 
-@pytest.mark.further(except_first=True)
+@pytest.mark.further
 @pytest.mark.parametrize(("cloud", "class_name"), COMPUTE_TYPES)
 def test_constructs_compare_the_ranges_with_the_load_balancer(cloud: str, class_name: str) -> None:
     stack = TeamStack(App(), "shop", cloud, class_name)

@@ -34,6 +34,7 @@ def test_the_largest_tables_for_the_nodes_fit(cloud: str) -> None:
     render(cloud, "shop", 12_000)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize(("cloud", "size"), [("azure", 90_000), ("digitalocean", 60_000), ("oracle", 30_000)])
 def test_oversized_user_data_is_rejected(cloud: str, size: int) -> None:
     with pytest.raises(UsageError, match=r"takes \d+ bytes when compressed"):
