@@ -171,6 +171,11 @@ def test_migrations_stay_completed_if_their_start_is_written_again(lab):
     assert lab.run("RepeatedStatus", without="migrations")["stuck"] == 1
 
 
+def test_a_repeated_target_neither_brings_back_a_version_nor_blocks_the_next(lab):
+    assert lab.run("RepeatedTarget") == {"after_release": 2, "after_deletion": 0, "next_release": 3}
+    assert set(lab.run("RepeatedTarget", without="targets").values()) == {1}
+
+
 def test_probes_do_not_wait_behind_requests(lab):
     settings = {"jdk.virtualThreadScheduler.parallelism": 1}
     assert lab.run("BusyDetector", **settings) == {"delayed": 0, "lost": 0, "reported_errors": 1}

@@ -1,0 +1,42 @@
+package repairs;
+
+import java.util.List;
+import org.pragmatica.aether.deployment.cluster.ClusterDeploymentManager.Blueprint;
+import org.pragmatica.aether.deployment.cluster.ClusterDeploymentManager.ClusterDeploymentState.Active;
+import org.pragmatica.aether.slice.blueprint.BlueprintId;
+import org.pragmatica.aether.slice.kvstore.AetherKey.AppBlueprintKey;
+import org.pragmatica.aether.slice.kvstore.AetherKey.SliceTargetKey;
+import org.pragmatica.aether.slice.kvstore.AetherValue.SliceTargetValue;
+import org.pragmatica.cluster.state.kvstore.KVCommand;
+import org.pragmatica.lang.Option;
+
+/**
+ * Undoes the write of a slice's target that arrives after the deletion of its blueprint.
+ *
+ * <p>On busy nodes, consensus can repeat such a write half a minute later. The leader would replace the new version with
+ * the old one, and then ignore every other blueprint for that slice, because the deleted one still owns it.
+ */
+public final class Targets {
+    public static void change(Active leader, SliceTargetKey key, SliceTargetValue target) {
+        if (isDeleted(leader, target.owningBlueprint())) {
+            leader.submitBatch(List.of(undo(leader, key)));
+        } else {
+            leader.handleSliceTargetChange(key, target);
+        }
+    }
+
+    /** The leader has ignored the write, so it still knows the slice's target. */
+    private static KVCommand undo(Active leader, SliceTargetKey key) {
+        for (Blueprint slice : leader.blueprints().values()) {
+            if (key.artifactBase().matches(slice.artifact()) && !isDeleted(leader, slice.owner())) {
+                return new KVCommand.Put(key, SliceTargetValue.sliceTargetValue(
+                    slice.artifact().version(), slice.instances(), slice.minInstances(), slice.owner()));
+            }
+        }
+        return new KVCommand.Remove(key);
+    }
+
+    private static boolean isDeleted(Active leader, Option<BlueprintId> owner) {
+        return !owner.isEmpty() && leader.kvStore().get(new AppBlueprintKey(owner.unwrap())).isEmpty();
+    }
+}
