@@ -19,6 +19,8 @@ from standalone_cluster import StandaloneCluster
 from aether_infra.applications.desired import SharedState
 from aether_infra.applications.jars import repository_path, same_content
 from aether_infra.applications.node_jvms import read_jvms
+from aether_infra.applications.responses import read_blueprint_ids
+from aether_infra.cluster.protocol import COPY_ID_PREFIX
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.membership import read_membership
 
@@ -106,6 +108,14 @@ class JarCluster(StandaloneCluster):
             self.wait_for(f"{node.id} has saved {version}", path.exists)
             assert path.stat().st_size > len(given)
             assert same_content(path.read_bytes(), given)
+
+    def wait_for_copies(self) -> None:
+        """The upgrade guide says to do so before going back, because earlier releases can lose the JAR of a copy."""
+        api = ManagementApi(url_of(self.nodes[0]), OPERATOR_KEY)
+        self.wait_for(
+            "no copy is left",
+            lambda: not any(each.startswith(COPY_ID_PREFIX) for each in read_blueprint_ids(api)),
+        )
 
     def expect_old_limit(self) -> None:
         """A large JAR must be rejected, although the keys of the earlier processes remain."""
