@@ -212,6 +212,7 @@ def test_the_printed_policies_allow_what_our_own_roles_allow(shops: Any, printed
         assert (printed_trust["Action"], printed_trust["Condition"]) == (trust["actions"], trust["Condition"])
 
 
+@pytest.mark.further
 def test_the_patterns_do_not_match_a_neighbor(shops: Any) -> None:
     roles = {
         each["arn"]: each["permissions_policy"] for each in fill(shops["existing"][1], PLACEHOLDERS)["roles"]
@@ -220,6 +221,7 @@ def test_the_patterns_do_not_match_a_neighbor(shops: Any) -> None:
     assert not allows(roles[ROLES["shop/execution-role"]], "secretsmanager:GetSecretValue", keys)
 
 
+@pytest.mark.further
 @pytest.mark.parametrize("printed_with", ["own", "existing"])
 def test_the_printed_rules_are_our_own_rules(shops: Any, printed_with: str) -> None:
     stack = shops["own"][0]
@@ -250,6 +252,7 @@ def test_the_printed_rules_are_our_own_rules(shops: Any, printed_with: str) -> N
     assert sorted(printed, key=str) == sorted(own, key=str)
 
 
+@pytest.mark.further
 def test_nothing_that_exists_is_created_or_changed(shops: Any) -> None:
     stack = shops["existing"][0]
     assert list(filter(MANAGED.match, stack["resource"])) == []
@@ -261,6 +264,7 @@ def test_nothing_that_exists_is_created_or_changed(shops: Any) -> None:
     assert "aws_network_interface" not in shops["own"][0]["resource"]
 
 
+@pytest.mark.further
 def test_without_a_policy_to_wait_for_the_gate_and_the_manager_wait_for_the_log_group(shops: Any) -> None:
     resources = shops["existing"][0]["resource"]
     [log_group] = resources["aws_cloudwatch_log_group"]

@@ -82,6 +82,7 @@ def test_the_subnet_security_group_allows_the_clients_of_all_clusters(shop: dict
     assert len({each["priority"] for each in rules}) == len(rules)
 
 
+@pytest.mark.further
 def test_each_cluster_gets_its_own_access_to_a_database(shop: dict[str, Any]) -> None:
     found = shop["resource"]
     rules = [each for each in found["azurerm_network_security_rule"].values() if "5432" in each["name"]]

@@ -98,6 +98,7 @@ def test_a_deployed_rule_moves_before_its_priority_is_reused(shop: Shop) -> None
     assert rules["from-ssh"]["depends_on"] == [moved]
 
 
+@pytest.mark.further
 def test_a_rule_with_the_same_source_replaces_that_of_the_cluster(shop: Shop) -> None:
     own, replaced = shop.rules("older")["from-bastion"], shop.rules("newer")["from-bastion"]
     assert own["source_address_prefixes"] == OFFICE
@@ -105,6 +106,7 @@ def test_a_rule_with_the_same_source_replaces_that_of_the_cluster(shop: Shop) ->
     assert "your rule from-bastion replaces" in shop.messages("older")
 
 
+@pytest.mark.further
 def test_no_rule_moves_without_a_collision(shop: Shop) -> None:
     rules = shop.rules("newer")
     names = ("from-bastion", "from-bastion-applications", "from-scrapers", "from-ssh")

@@ -41,6 +41,7 @@ def test_the_provider_alias_reaches_every_block(documents: dict[str, Any]) -> No
     assert providers == {"digitalocean.team"}
 
 
+@pytest.mark.further
 def test_default_ranges_neither_overlap_nor_replace_a_cluster(documents: dict[str, Any]) -> None:
     clusters = documents["shop"]["resource"]["digitalocean_kubernetes_cluster"].values()
     ranges = [each[name] for each in clusters for name in ("cluster_subnet", "service_subnet")]
@@ -51,6 +52,7 @@ def test_default_ranges_neither_overlap_nor_replace_a_cluster(documents: dict[st
     )
 
 
+@pytest.mark.further
 def test_all_clusters_share_a_single_database_firewall(documents: dict[str, Any]) -> None:
     (firewall,) = documents["shop"]["resource"]["digitalocean_database_firewall"].values()
     assert [rule["type"] for rule in firewall["rule"]] == ["tag", "k8s", "ip_addr", "k8s", "ip_addr"]

@@ -37,6 +37,7 @@ def test_the_provider_alias_reaches_every_block(documents: dict[str, Any]) -> No
     assert providers == {"google.europe"}
 
 
+@pytest.mark.further
 def test_a_cluster_does_not_take_its_project_from_a_shared_registry(documents: dict[str, Any]) -> None:
     resources = documents["shop"]["resource"]
     (cluster,) = resources["google_container_cluster"].values()
@@ -44,6 +45,7 @@ def test_a_cluster_does_not_take_its_project_from_a_shared_registry(documents: d
     assert len(resources["google_artifact_registry_repository_iam_member"]) == 3  # one per cluster
 
 
+@pytest.mark.further
 def test_grant_binds_the_role_to_the_nodes_identity(documents: dict[str, Any]) -> None:
     resources = documents["shop"]["resource"]
     members = resources["google_storage_bucket_iam_member"].values()
@@ -57,6 +59,7 @@ def test_grant_binds_the_role_to_the_nodes_identity(documents: dict[str, Any]) -
     assert topic["topic"] == "projects/events/topics/orders"
 
 
+@pytest.mark.further
 def test_allow_to_matches_pods_by_range_and_vms_by_service_account(documents: dict[str, Any]) -> None:
     rules = {
         (rule["name"].partition("-")[0], *rule["allow"][0]["ports"]): rule
@@ -71,6 +74,7 @@ def test_allow_to_matches_pods_by_range_and_vms_by_service_account(documents: di
     assert "source_service_accounts" not in rules["search", "6379"]
 
 
+@pytest.mark.further
 def test_an_unknown_list_is_split_into_rules_of_ten_ranges(documents: dict[str, Any]) -> None:
     (policy,) = documents["shop"]["resource"]["google_compute_security_policy"].values()
     assert [rule["action"] for rule in policy["rule"]] == ["deny(403)"]
@@ -124,6 +128,7 @@ def test_rejects_contradictory_arguments(class_: str, arguments: Any, message: s
         getattr(gcp, class_)(stack, "orders", image=IMAGE, **arguments(stack))
 
 
+@pytest.mark.further
 def test_rules_in_the_network_of_another_project_have_names_of_their_own(documents: dict[str, Any]) -> None:
     for rule in documents["shop"]["resource"]["google_compute_firewall"].values():
         assert re.fullmatch(r"[\w-]+-\$\{substr\(sha256\(.*service-account.*\), 0, 6\)\}", rule["name"])

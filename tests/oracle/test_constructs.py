@@ -76,6 +76,7 @@ def test_policies_use_the_credentials_of_the_aliased_provider(shop: dict[str, An
     assert all(each["provider"].startswith("oci.home") for each in policies)
 
 
+@pytest.mark.further
 def test_each_cluster_gets_its_own_access_to_a_database_and_a_bucket(shop: dict[str, Any]) -> None:
     all_rules = shop["resource"]["oci_core_network_security_group_security_rule"].values()
     rules = [each for each in all_rules if each["description"].endswith(" 5432")]
