@@ -20,14 +20,14 @@ CHARACTERS: Final = {"n": "\n", "r": "\r", "t": "\t"}
 def split_template(text: str) -> list[str]:
     """Split a template into literal parts (even indexes) and interpolations (odd indexes)."""
     parts = []
-    literal = index = 0
+    literal_start = index = 0
     while match := START.search(text, index):
         index = match.end()
         if len(match[0]) == len("${"):
             index = end_of_expression(text, index)
-            parts += [text[literal : match.start()], text[match.start() : index]]
-            literal = index
-    return [*parts, text[literal:]]
+            parts += [text[literal_start : match.start()], text[match.start() : index]]
+            literal_start = index
+    return [*parts, text[literal_start:]]
 
 
 def end_of_expression(text: str, index: int) -> int:
@@ -76,7 +76,7 @@ def unescape_literal(text: str) -> str:
 
 def quote(text: str) -> str:
     """Escape the literal part of a template for use between quotes."""
-    for character, escape in ESCAPES.items():  # ten times as fast as `str.translate`
+    for character, escape in ESCAPES.items():  # `str.translate` is slow on a long script
         text = text.replace(character, escape)
     return _escape_as_unicode(r"[\x00-\x1f]", text)
 

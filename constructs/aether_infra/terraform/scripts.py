@@ -21,13 +21,14 @@ from aether_infra.terraform.tree import once_per_construct, stack_of
 _DOLLAR_BEFORE_BRACE: Final = re.compile(r"\$(?=\$*(?:\{|\Z))")
 """The end of a literal counts too, because a reference may follow."""
 _JSON_BREAK: Final = r"\n"
+"""A line break within a JSON string."""
 
 
 def add_script(scope: Construct, id_: str, script: str) -> str:
     """Add a script, which may contain tokens, and return a token for its text."""
     # The lines of a cloud-config are those of its files, which are JSON strings.
     separator = _JSON_BREAK if script.startswith("#cloud-config\n") else "\n"
-    lines = _shared_files(stack_of(scope)).replace_in(_split(script, separator), separator)
+    lines = _shared_files(stack_of(scope)).share_files(_split(script, separator), separator)
     return to_token(_join(separator, _add_local(scope, id_, lines)))
 
 
@@ -51,7 +52,7 @@ class _SharedFiles(TerraformElement):
         super().__init__(stack, "aether-supervisor-files")
         self._locals: dict[str, list[str]] = {}
 
-    def replace_in(self, lines: list[str], separator: str) -> list[str]:
+    def share_files(self, lines: list[str], separator: str) -> list[str]:
         """Escape the lines of a script, and replace those of each file with a reference."""
         files, result, index = _list_files(separator), [], 0
         while index < len(lines):
@@ -94,7 +95,7 @@ def _add_local(scope: Construct, id_: str, lines: list[str]) -> str:
 
 
 def _split(script: str, separator: str) -> list[str]:
-    """In JSON, the second half of an escaped backslash starts no line break."""
+    """Split a script into lines. In JSON, an escaped backslash followed by `n` is not a line break."""
     if separator == _JSON_BREAK:
         parts = (part.replace(separator, "\0") for part in script.split("\\\\"))
         return "\\\\".join(parts).split("\0")

@@ -168,7 +168,7 @@ def select_role_scripts(names: tuple[str, ...], role: Role) -> tuple[str, ...]:
 
 
 def join_scripts(names: tuple[str, ...], dialect: Dialect = ALPHA) -> str:
-    """Concatenate scripts, with their comments, and with the generated variables that their code reads."""
+    """The scripts with their comments and the generated variables that they read, for linters. No node gets this."""
     return "\n".join([_write_preamble(names, dialect), *map(read_source, names)])
 
 
