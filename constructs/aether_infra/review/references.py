@@ -10,6 +10,7 @@ from typing import Any, Final, TypeAlias
 from attrs import frozen
 
 from aether_infra.review.plan import ONE_OF
+from aether_infra.template import LONG_TEXT
 
 REFERENCE: Final = re.compile(
     r"(?<![\w.-])(?P<address>(?:data\.)?[a-z][a-z0-9]*_\w+\.[A-Za-z_][\w-]*|local|var)"
@@ -62,8 +63,20 @@ def _resolve_template(text: str, look_up: LookUp) -> Any:
         return _choose(text[2:-1], lambda operand: resolve(f"${{{operand}}}", look_up))
     text = WHOLE_DATA_SOURCE.sub(r"\1", text)
     text = VARIABLE.sub(lambda match: _interpolate(match, look_up), text)
+    return _replace_references(text, look_up)
+
+
+def _replace_references(text: str, look_up: LookUp) -> str:
+    """Write each long local value only once. Those of a rollout gate would otherwise multiply to megabytes."""
+    long_values: list[str] = []
     for match in reversed(_find_references(text)):
-        text = f"{text[: match.start()]}{look_up(_parse(match))}{text[match.end() :]}"
+        value = f"{look_up(_parse(match))}"
+        if match["address"] == "local" and len(value) > LONG_TEXT:
+            if value in long_values:
+                value = f"(long value {long_values.index(value)})"
+            else:
+                long_values.append(value)
+        text = f"{text[: match.start()]}{value}{text[match.end() :]}"
     return text
 
 
