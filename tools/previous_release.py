@@ -25,7 +25,7 @@ ROOT = Path(__file__).parents[1]
 RELEASES = tomllib.loads((ROOT / "tests/compat/releases.toml").read_text("utf-8"))
 COMMITS: Mapping[str, str] = RELEASES["commits"]
 """The commit of each release, oldest first."""
-TIMEOUT_SECONDS = 3600
+TIMEOUT_SECONDS = 5400
 JSON_TYPES = {str: "string", int: "number", float: "number", bool: "boolean"}
 NO_HISTORY = "needs the Git history: clone the repository, or run git fetch --unshallow"
 
