@@ -176,6 +176,11 @@ def test_a_repeated_target_neither_brings_back_a_version_nor_blocks_the_next(lab
     assert set(lab.run("RepeatedTarget", without="targets").values()) == {1}
 
 
+def test_a_late_activation_of_an_unloaded_instance_stops_no_blueprint(lab):
+    assert lab.run("LateActivation") == {"blueprints": 1, "active_instances": 1}
+    assert lab.run("LateActivation", without="activations") == {"blueprints": 0, "active_instances": 0}
+
+
 def test_probes_do_not_wait_behind_requests(lab):
     settings = {"jdk.virtualThreadScheduler.parallelism": 1}
     assert lab.run("BusyDetector", **settings) == {"delayed": 0, "lost": 0, "reported_errors": 1}

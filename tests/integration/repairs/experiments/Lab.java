@@ -21,10 +21,13 @@ final class Lab {
 
     static boolean waitFor(int seconds, BooleanSupplier condition) throws InterruptedException {
         Instant deadline = Instant.now().plusSeconds(seconds);
-        while (!condition.getAsBoolean() && Instant.now().isBefore(deadline)) {
+        while (!condition.getAsBoolean()) {
+            if (Instant.now().isAfter(deadline)) {
+                return false;
+            }
             Thread.sleep(10);
         }
-        return condition.getAsBoolean();
+        return true;
     }
 
     static void run(String command) throws Exception {

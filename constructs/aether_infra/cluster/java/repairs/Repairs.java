@@ -12,7 +12,7 @@ import java.util.List;
 public final class Repairs {
     static final List<String> NAMES =
         List.of("promise", "local", "state", "chunks", "cache", "links", "loaders", "buffers", "window", "queue", "frames", "drain",
-            "migrations", "forward", "probes", "writes", "targets", "autoscaler", "traces", "carriers");
+            "migrations", "forward", "probes", "writes", "targets", "activations", "autoscaler", "traces", "carriers");
 
     private static final String PROMISE = "org/pragmatica/lang/PromiseImpl";
     private static final String AETHER = "org/pragmatica/aether/";
@@ -118,6 +118,10 @@ public final class Repairs {
             case "targets" -> {
                 final String leader = "ClusterDeploymentManager$ClusterDeploymentState$Active";
                 patcher.redirect(AETHER + "deployment/cluster/" + leader, leader + ".handleSliceTargetChange", 1, "Targets.change");
+            }
+            case "activations" -> {
+                final String node = "NodeDeploymentManager$NodeDeploymentState$ActiveNodeDeploymentState";
+                patcher.redirect(AETHER + "deployment/node/" + node, node + ".handleSliceNotFoundForActivation", 1, "Activations.unloadAgain");
             }
             case "autoscaler" -> {
                 final String loop = "ControlLoop$1controlLoop";
