@@ -11,7 +11,7 @@ QUOTED_LITERAL: Final = re.compile(r'(?:[^"\\$%]+|\\.)+', re.DOTALL)
 MARK: Final = "/*}*/"
 """The comment that starts our expressions. `terraform/strings.py` explains why."""
 LONG_TEXT: Final = 10_000
-"""Characters. Terraform and cdktf are slow to parse a longer literal, unless we take care."""
+"""Characters. Terraform, cdktf and the review are slow to parse a longer literal, unless we take care."""
 ESCAPES: Final = {"\\": "\\\\", '"': '\\"', "\n": "\\n", "\r": "\\r", "\t": "\\t"}
 """The backslash comes first, so that it is not escaped again in the others."""
 CHARACTERS: Final = {"n": "\n", "r": "\r", "t": "\t"}
