@@ -58,7 +58,7 @@ CLUSTER = """
         /ready) [ "$1" != "$inactive_node" ] ;;
         /api/config/overrides)
             [ "$1" = "$stale" ] && generation=1 || generation=2
-            echo "{\\"aether-infra.desired\\": \\"$generation\\", \\"own.$1\\": \\"value\\"}"
+            echo "{\\"aether-infra.desired\\": \\"$generation\\", \\"${partial:-own}.$1\\": \\"value\\"}"
             ;;
         /api/node/slices) case " $running " in *" $1 "*) echo '{"slices": ["g:x:1"]}' ;; *) echo '{}' ;; esac ;;
         esac
@@ -76,6 +76,10 @@ REPAIRS = {
     "a core node is down": ("down=c", False),
     "a core node has not synced": ("inactive_node=c", False),
     "a core node has an older state": ("stale=c", False),
+    "the nodes have different locks": ("partial=aether-infra.lock", True),
+    "the nodes have different test writes": ("partial=aether-infra.probe", True),
+    "the nodes have different reports of workers": ("partial=aether-infra.worker", True),
+    "the nodes have different temporary copies": ("partial=aether-infra.copy", False),
     "no node shows its state": ("cluster_keys() { :; }", False),
     "this node does not list its slices": ("loaded_slices() { false; }", False),
     "only this node runs a slice": ("running=127.0.0.1", False),

@@ -18,9 +18,9 @@ final class PrintingEngine extends RabiaEngine {
             var phase = new Phase(Long.parseLong(event.split(":")[1]));
             switch (event.split(":")[0]) {
                 case "write" -> engine.pendingBatches.put(event, new Batch(List.of(phase), List.of()));
-                case "propose" -> StateGate.handlePropose(engine, new Propose(phase));
-                case "vote" -> StateGate.handleVoteRound1(engine, new VoteRound1(phase));
-                case "confirm" -> StateGate.handleVoteRound2(engine, new VoteRound2(phase));
+                case "propose" -> StateGate.handlePropose(engine, new Propose(null, phase, null));
+                case "vote" -> StateGate.handleVoteRound1(engine, new VoteRound1(null, phase, null));
+                case "confirm" -> StateGate.handleVoteRound2(engine, new VoteRound2(null, phase, null));
                 case "decide" -> StateGate.handleDecision(engine, new Decision(phase, new Batch(List.of(phase), List.of())));
                 case "copy" -> StateGate.restoreState(engine, new SavedState(phase));
                 case "erase" -> engine.isActive = false;

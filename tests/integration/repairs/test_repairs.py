@@ -239,6 +239,11 @@ def test_writes_fail_no_more_often_in_a_mixed_cluster(lab, tmp_path, nodes):
         assert figures[name] <= figures[f"{name.rpartition('_')[0]}_{nodes}"], name
 
 
+def test_rounds_end_whenever_a_quorum_runs(lab):
+    assert lab.run("HungRounds") == {"after_outage": 0, "after_lag": 0}
+    assert min(lab.run("HungRounds", without="rounds").values()) > 0
+
+
 def test_autoscaler_keeps_the_instances_while_a_node_is_away(lab):
     """The control needs 50 evaluations, and 5 s allow 500."""
     assert lab.run("AbsentNode", seconds=5) == {"instances": 3, "cooldowns": 0}

@@ -23,7 +23,7 @@ from aether_infra.terraform.script_choice import ScriptChoice
 
 STORED_BYTES: Final = 768
 """An upper bound for the references and the digests with which a task reads both archives."""
-AGENT_TAIL_BYTES: Final = 8 * 1024
+AGENT_TAIL_BYTES: Final = 9500
 """How much of the agent the command can take over. Beside the largest settings, both limits are then reached."""
 SHORTEN_SETTINGS: Final = "Shorten the settings"
 SHORTEN_VARIABLES: Final = "Shorten the settings, or give the nodes fewer secrets"

@@ -36,7 +36,7 @@ public final class SimulatedNode implements Simulation.Node, StateMachine<Comman
         int size = simulation.nodes.length;
         var topology = Lab.fake(TopologyManager.class, Map.of("self", _ -> NodeInfo.nodeInfo(idOf(number), null), "clusterSize", _ -> size));
         var network = Lab.fake(ClusterNetwork.class, Map.of(
-            "connectedNodeCount", _ -> size - 1,
+            "connectedNodeCount", _ -> size - 1 - simulation.stopped.size(),
             "send", arguments -> send(arguments[0], arguments[1]),
             "broadcast", arguments -> send(null, arguments[0])));
         var never = timeSpan(1).days();

@@ -24,8 +24,11 @@ public final class Simulation {
 
     public final Queue<Runnable> tasks = new ArrayDeque<>();
     public final Node[] nodes;
+    /** These nodes have no connections. */
+    public final Set<Integer> stopped = new HashSet<>();
     final Random random;
     private final Map<String, Queue<Runnable>> connections = new TreeMap<>();
+    private final Set<Queue<Runnable>> held = Collections.newSetFromMap(new IdentityHashMap<>());
 
     Simulation(int size, int seed) {
         nodes = new Node[size];
@@ -34,8 +37,17 @@ public final class Simulation {
 
     /** A message that is on its way to a node does not reach its successor. */
     public void send(int sender, int receiver, byte[] message) {
+        if (stopped.contains(sender) || stopped.contains(receiver)) {
+            return;
+        }
         Node node = nodes[receiver];
         connections.computeIfAbsent(sender + " " + receiver, _ -> new ArrayDeque<>()).add(() -> node.receive(message));
+    }
+
+    /** Until the next call, about this share of the connections delivers nothing. */
+    void holdConnections(double share) {
+        held.clear();
+        connections.values().stream().filter(_ -> random.nextDouble() < share).forEach(held::add);
     }
 
     void form() throws Exception {
@@ -57,7 +69,7 @@ public final class Simulation {
     void deliver(int messages) {
         runTasks();
         for (int delivered = 0; delivered < messages; delivered++) {
-            var busy = connections.values().stream().filter(queue -> !queue.isEmpty()).toList();
+            var busy = connections.values().stream().filter(queue -> !queue.isEmpty() && !held.contains(queue)).toList();
             if (busy.isEmpty()) {
                 return;
             }

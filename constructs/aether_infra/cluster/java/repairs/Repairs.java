@@ -12,7 +12,7 @@ import java.util.List;
 public final class Repairs {
     static final List<String> NAMES =
         List.of("promise", "local", "state", "chunks", "cache", "links", "loaders", "buffers", "window", "queue", "frames", "drain",
-            "migrations", "forward", "probes", "writes", "targets", "activations", "autoscaler", "traces", "carriers");
+            "migrations", "forward", "probes", "writes", "rounds", "targets", "activations", "autoscaler", "traces", "carriers");
 
     private static final String PROMISE = "org/pragmatica/lang/PromiseImpl";
     private static final String AETHER = "org/pragmatica/aether/";
@@ -114,6 +114,10 @@ public final class Repairs {
             case "writes" -> {
                 patcher.redirect("org/pragmatica/consensus/rabia/Batch", "Batch.computeContentHash", 1, "Writes.digest");
                 patcher.redirect(ENGINE, "ConcurrentNavigableMap.put", 2, "Writes.addPending");
+            }
+            case "rounds" -> {
+                patcher.redirect(ENGINE, "Map.get", 1, "Rounds.resume");
+                patcher.redirect(ENGINE, "RabiaEngine.advancePhase", 2, "Rounds.advancePhase");
             }
             case "targets" -> {
                 final String leader = "ClusterDeploymentManager$ClusterDeploymentState$Active";

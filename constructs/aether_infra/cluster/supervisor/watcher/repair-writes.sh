@@ -1,20 +1,23 @@
 # Decide whether this core node may restart, because the cluster does not accept writes.
 #
-# Aether 1.0.0-alpha never repeats a vote (`RabiaEngine.checkPhaseStall`), so a round of its consensus hangs if it began
-# while too few core nodes ran. A node drops that round when it loses the quorum, but it counts workers towards the quorum
-# (`QuicClusterNetwork.processViewChange`). Each new process lets the previous new one vote, until the round ends. That is
-# usually a worker, which restarts anyway when core nodes return. Otherwise the core nodes take turns.
+# Without the repair `rounds`, Aether 1.0.0-alpha never repeats a vote (`RabiaEngine.checkPhaseStall`), so a round of its
+# consensus hangs if it began while too few core nodes ran. A node drops that round when it loses the quorum, but it counts
+# workers towards the quorum (`QuicClusterNetwork.processViewChange`). Each new process lets the previous new one vote,
+# until the round ends. That is usually a worker, which restarts anyway when core nodes return. Otherwise, and for a hang
+# with any other cause, the core nodes take turns.
 #
 # The cluster's state is in the memory of the core nodes, and no instance can start without writes. So a node restarts
 # only if the others have everything that it has.
 #
-# Reads: API_CONFIG API_CONFIG_OVERRIDES API_LOADED_SLICES DISCONNECTED_TIMEOUT FAILING_WRITES_TIMEOUT KEY_PREFIX
-#   LOST_QUORUM_TIMEOUT READINESS_PATH STILL_FAILING_WRITES_TIMEOUT core has_joined has_quorum idle_seconds is_ready
-#   is_suspended others state
+# Reads: API_CONFIG API_CONFIG_OVERRIDES API_LOADED_SLICES DISCONNECTED_TIMEOUT FAILING_WRITES_TIMEOUT KEY_LOCK KEY_PREFIX
+#   KEY_PROBE KEY_WORKER LOST_QUORUM_TIMEOUT READINESS_PATH STILL_FAILING_WRITES_TIMEOUT core has_joined has_quorum
+#   idle_seconds is_ready is_suspended others state
 # Sets: nothing
 
+# The last write before a hang may have reached only some nodes. Mostly it renews a lock or a report, and so is no loss.
 cluster_keys() { # host
-    get "$1" "$API_CONFIG_OVERRIDES" | json_rows | grep "^$KEY_PREFIX" | sort
+    get "$1" "$API_CONFIG_OVERRIDES" | json_rows | grep "^$KEY_PREFIX" |
+        grep -v -e "^$KEY_LOCK\." -e "^$KEY_PROBE\." -e "^$KEY_WORKER\." | sort
 }
 has_same_state() { # host
     get "$1" "$READINESS_PATH" >/dev/null && [ "$(cluster_keys "$1")" = "$own_keys" ]
