@@ -24,8 +24,6 @@ from aether_infra.terraform.strings import encode_base64, encode_json, escape_te
 from configs import BASIC_EXAMPLES, CONFIGS
 
 SHORT_LINE = 300
-REFERENCE = re.compile(r"\$\{[\w.-]+}")
-"""The line that verifies a stored supervisor also refers to each of its five secrets, and to their versions."""
 ARCHIVE = re.compile(r"[\w+/]{1000}|printf 'PK")
 PIECES = ["$", "%", "{", "}", "${", "%{", "\n", "\\n", "\\", '"', "a", "ü", "TOKEN"]
 TEXTS = st.lists(st.sampled_from(PIECES), max_size=12).map("".join)
@@ -67,7 +65,7 @@ def test_a_changed_line_of_the_supervisor_is_a_diff_of_a_few_short_lines(
         changed += [b for a, b in zip(old.splitlines(), new.splitlines(), strict=True) if a != b]
     assert [line.strip() for line in changed if "TIMEOUT" in line] == ['"DEAD_TIMEOUT=31",']
     assert len(changed) <= 10
-    assert not [line for line in changed if len(REFERENCE.sub("", line)) > SHORT_LINE]
+    assert not [line for line in changed if len(line) > SHORT_LINE]
 
 
 @pytest.mark.parametrize("name", sorted(CONFIGS))

@@ -291,7 +291,8 @@ def _download_script(machine: Machine) -> str:
     calls = ""
     for path, read in machine.downloads.items():
         file = f"{path} {program_digest(programs[path])}"
-        calls += f"has {file} || ({read}) | store {file}\n"
+        # A new digest then changes two short lines, however many secrets hold the program.
+        calls += f"has {file} ||\n({read}) |\nstore {file}\n"
     return f"{machine.download_functions}{strip_comments(_DOWNLOAD)}{calls}"
 
 
