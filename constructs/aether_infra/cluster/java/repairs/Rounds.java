@@ -13,7 +13,8 @@ import org.pragmatica.consensus.rabia.StateValue;
 /** Lets a round of voting, which Aether calls a phase, end while a quorum runs. All of this runs on the engine's only thread. */
 public final class Rounds {
     /**
-     * Runs twice a second during a phase that does not end. Aether never repeats a vote for a node that has missed it.
+     * Replaces `phases.get` in `checkPhaseStall`, which runs twice a second during a phase that does not end.
+     * Aether never repeats a vote for a node that has missed it.
      * It also counts only when a message arrives, so a node that votes last overlooks that it has a quorum.
      */
     public static Object resume(Map<Object, PhaseData> phases, Object key, RabiaEngine engine) {
