@@ -12,6 +12,7 @@ import os
 import shutil
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from hashlib import sha1
 from pathlib import Path
 from typing import Any
 
@@ -86,11 +87,27 @@ execute_command = true
     def nodes(self) -> set[str]:
         return {each["taskArn"] for each in self._tasks()}
 
-    def settings(self) -> str:
+    def _definitions(self) -> list[Any]:
         describe = self.clients["ecs"].describe_task_definition
-        return str(
-            [describe(taskDefinition=each["taskDefinitionArn"])["taskDefinition"] for each in self._tasks()]
-        )
+        return [
+            describe(taskDefinition=each["taskDefinitionArn"])["taskDefinition"] for each in self._tasks()
+        ]
+
+    def settings(self) -> str:
+        return str(self._definitions())
+
+    def assert_programs_are_stored(self) -> None:
+        """Each task could start again: the programs that it refers to exist, with the digests that it expects."""
+        checked = 0
+        for container in (each for task in self._definitions() for each in task["containerDefinitions"]):
+            for reference in (each["valueFrom"] for each in container.get("secrets", ())):
+                if ".supervisor-" in reference:
+                    arn, label = reference.removesuffix(":").split("::")
+                    stored = self.clients["secretsmanager"].get_secret_value(SecretId=arn, VersionStage=label)
+                    digest = sha1(stored["SecretString"].encode(), usedforsecurity=False).hexdigest()
+                    assert digest in container["command"][1]
+                    checked += 1
+        assert checked >= len(self.node_ids)
 
     def keys(self) -> dict[str, str]:
         secrets, found = self.clients["secretsmanager"], {}

@@ -39,6 +39,7 @@ VERSIONS = json.loads(lzma.decompress(STACKS_FILE.read_bytes()))
 LAST_RELEASE = list(COMMITS)[-1]
 DISPOSABLE = re.compile(
     r"(aws_ecs_task_definition|aws_lambda_invocation|aws_ssm_association|aws_ssm_document|terraform_data)\."
+    r"|aws_secretsmanager_secret_version\.nodes_(supervisor|repairs|web-repairs)-value_"
     r"|aws_ec2_tag\.|google_compute_instance_template\.|.*negative-ttl"
 )
 """The addresses of resources that only deliver the nodes' scripts, and of a stateless function that 0.6.0 removed."""
@@ -139,6 +140,8 @@ def test_a_released_cluster_upgrades_without_loss(version: str, example: str, pl
     assert not nodes & place.nodes(), "every task or pod must get the new scripts"
     assert read_outages() == outages
     terraform(place.stack, "plan", "-detailed-exitcode")
+    if example == "aws":
+        place.assert_programs_are_stored()
 
     if version == LAST_RELEASE and example != "aws-ec2":
         plan = plan_edited_supervisor(place.stack)
@@ -157,6 +160,8 @@ def test_a_released_cluster_upgrades_without_loss(version: str, example: str, pl
         wait_until(lambda: upgraded_nodes.isdisjoint(place.nodes()))  # Terraform does not wait for workers.
         assert read_outages() == outages
         terraform(place.stack, "plan", "-detailed-exitcode")
+        if example == "aws":
+            place.assert_programs_are_stored()
 
 
 @pytest.mark.weekly
