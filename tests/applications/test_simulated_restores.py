@@ -11,6 +11,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
+from deployment_scenario import COPY_SECONDS
 from faulty_aether import Behavior, Fault
 from simulation import Killed, Simulation
 
@@ -25,8 +26,6 @@ pytestmark = pytest.mark.scenarios
 
 SHOP, BLOG = "org.example:shop", "org.example:blog"
 FILE = "backup.tar.gz"
-COPY_SECONDS = 420
-"""How long the leader may keep a temporary copy."""
 
 
 @pytest.fixture

@@ -22,6 +22,7 @@ from aether_infra.errors import AetherInfraError
 
 MAX_OUTAGE_SECONDS = 30
 COPY_SECONDS = 600
+"""How long the leader may keep a temporary copy: the supervisor's `COPY_TIMEOUT`."""
 SHOP, OTHER = "org.example:shop", "org.example:other"
 CLIENTS = "clients"
 """Watches the shop together with its temporary copies."""
