@@ -21,6 +21,8 @@ HASHED_REFERENCE: Final = re.compile(rf"\$\{{sha256\(jsonencode\({REFERENCE.patt
 """A hash changes exactly when its value does, so the value stands for it."""
 WHOLE_DATA_SOURCE: Final = re.compile(r"(data\.[a-z0-9]+_\w+)\.[\w-]+(?![\w.-])")
 """A data source without an attribute, as with `count`. Its name, which a move changes, does not affect its result."""
+INSTANCE_KEY: Final = re.compile(r"(?<![\w.-])keys\((\w+\.[\w-]+)\)\[0]")
+"""The key of a resource's only instance. It changes exactly when `for_each` does, so that argument stands for it."""
 VARIABLE: Final = re.compile(r"(?<!\$)\$\{(?P<reference>var\.(?P<name>[\w-]+))}")
 CONDITION: Final = re.compile(r"\$\{(?:[\w.\[\]\"-]+ == [\w.\[\]\"-]+ \? [\w.\[\]\"-]+ : )+[\w.\[\]\"-]+\}")
 """A chain of conditional expressions that compare for equality."""
@@ -62,6 +64,7 @@ def _resolve_template(text: str, look_up: LookUp) -> Any:
     if CONDITION.fullmatch(text):
         return _choose(text[2:-1], lambda operand: resolve(f"${{{operand}}}", look_up))
     text = WHOLE_DATA_SOURCE.sub(r"\1", text)
+    text = INSTANCE_KEY.sub(r"\1.for_each", text)
     text = VARIABLE.sub(lambda match: _interpolate(match, look_up), text)
     return _replace_references(text, look_up)
 
