@@ -12,7 +12,6 @@ import os
 import shutil
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from hashlib import sha1
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +23,7 @@ from emulators import run_emulator
 from kubernetes_nodes import Pool, fake_nodes
 from provider_mirror import FAST_PLUGINS
 from real_terraform import find_mirror
+from stored_programs import assert_program_is_stored
 
 from aether_infra.cluster.releases import DEFAULT_IMAGE
 from kubernetes import client
@@ -98,16 +98,16 @@ execute_command = true
 
     def assert_programs_are_stored(self) -> None:
         """Each task could start again: the programs that it refers to exist, with the digests that it expects."""
-        checked = 0
-        for container in (each for task in self._definitions() for each in task["containerDefinitions"]):
-            for reference in (each["valueFrom"] for each in container.get("secrets", ())):
-                if ".supervisor-" in reference:
-                    arn, label = reference.removesuffix(":").split("::")
-                    stored = self.clients["secretsmanager"].get_secret_value(SecretId=arn, VersionStage=label)
-                    digest = sha1(stored["SecretString"].encode(), usedforsecurity=False).hexdigest()
-                    assert digest in container["command"][1]
-                    checked += 1
-        assert checked >= len(self.node_ids)
+        programs = [
+            (secret["valueFrom"], container["command"][1])
+            for definition in self._definitions()
+            for container in definition["containerDefinitions"]
+            for secret in container.get("secrets", ())
+            if ".supervisor-" in secret["valueFrom"]
+        ]
+        assert len(programs) >= len(self.node_ids)
+        for reference, script in programs:
+            assert_program_is_stored(self.clients["secretsmanager"], reference, script)
 
     def keys(self) -> dict[str, str]:
         secrets, found = self.clients["secretsmanager"], {}

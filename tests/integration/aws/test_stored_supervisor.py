@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
-from hashlib import sha1
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +13,7 @@ from cdktf import App, TerraformStack
 from cdktf_cdktf_provider_aws.provider import AwsProvider
 from emulators import run_emulator
 from real_terraform import assert_unchanged, terraform, write_for_emulator
+from stored_programs import assert_program_is_stored
 
 from aether_infra.aws.constructs.identity import ServiceRole, Statement
 from aether_infra.aws.constructs.task_draft import TaskDraft
@@ -80,9 +80,7 @@ def test_a_stored_supervisor_survives_a_failed_update_and_its_revert(
 
         def assert_starts(node: dict[str, str]) -> None:
             for name in ("reference", "repairs"):
-                arn, label = node[name].removesuffix(":").split("::")
-                stored = client.get_secret_value(SecretId=arn, VersionStage=label)["SecretString"]
-                assert sha1(stored.encode(), usedforsecurity=False).hexdigest() in node["script"]
+                assert_program_is_stored(client, node[name], node["script"])
 
         write_for_emulator(before, stack, url=url, mirror=mirror)
         terraform(stack, "init", "-input=false", f"-plugin-dir={mirror}")
