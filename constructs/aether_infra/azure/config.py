@@ -131,7 +131,6 @@ class AzureConfig(CloudSection):
 
     cloud: ClassVar = "azure"
     kubernetes: ClassVar = "aks"
-    scales_to_zero: ClassVar = ("vm",)
     icons: ClassVar = {
         "cloud": "azure/azure.png",
         "vm": "azure/compute/vm.png",
@@ -446,9 +445,7 @@ class AzureConfig(CloudSection):
         """
         if self.compute != "vm" or not self.min_nodes <= self.core_nodes < self.max_nodes:
             return
-        config = self.config
-        adds_capacity = config.has_standalone_workers or config.release.workers_run_slices
-        if adds_capacity and not config.cloud.manager.enabled:
+        if not self.config.cloud.manager.enabled:
             message = (
                 "allows an empty scale set, which reports no CPU, so Azure may never add the first worker"
             )

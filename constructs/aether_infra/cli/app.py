@@ -202,7 +202,7 @@ def _choose_failover(access: ClusterAccess | None) -> Callable[[], Iterator[str]
 
 
 def _check_workers(api: ManagementApi, access: ClusterAccess | None) -> None:
-    if access and access.cluster.has_standalone_workers:
+    if access and access.cluster.has_workers:
         warn_of_unreported_workers(api, access)
 
 

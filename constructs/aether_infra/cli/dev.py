@@ -19,7 +19,7 @@ from aether_infra.applications.transaction import START_SECONDS
 from aether_infra.cli.bundled import DEMO, DEMO_APPLICATION
 from aether_infra.cli.dev_output import print_keys, print_release
 from aether_infra.cli.options import FILE
-from aether_infra.cluster.releases import STANDALONE_VERSION
+from aether_infra.cluster.releases import DEFAULT_VERSION
 from aether_infra.dev import databases
 from aether_infra.dev.builds import Builds
 from aether_infra.dev.deployer import Deployer
@@ -115,7 +115,7 @@ def command(
     build = builds.read_first()
     with _stop_on_signals():
         launch = _prepare_launch(config, port, database_urls, roles)
-        report(f"Starting Aether {STANDALONE_VERSION}{'' if paths else ' with the demo'}")
+        report(f"Starting Aether {DEFAULT_VERSION}{'' if paths else ' with the demo'}")
         with run_node(launch) as node:
             deployer = Deployer(node, base_of(build[0].id), start_timeout, allows_defects)
             print_keys(node, launch.keys)

@@ -12,6 +12,6 @@ def frozen_supervisor(cluster: AetherCluster, role: Role, version: str) -> str:
     return find_frozen_supervisor(
         version,
         cluster.release.dialect.name,
-        worker_mode=cluster.worker_mode if role == "worker" else "",
+        worker_mode="standalone" if role == "worker" else "",
         has_proxy=bool(cluster.max_concurrent_requests),
     )

@@ -183,12 +183,6 @@ _RC1_ROUTES: Final = evolve(
     deploy_blueprint="/blueprints/deploy",
 )
 
-V0_8: Final = Dialect(
-    name="0.8",
-    probe="/api/status",
-    reuses_ids=True,
-    routes=Routes(status="/status", node_status="/status", metrics="/metrics").below("/api"),
-)
 ALPHA: Final = Dialect(
     name="1.0-alpha",
     probe="/api/node/routes",
@@ -216,7 +210,7 @@ RC4: Final = evolve(
     min_instances=3,
     failed_statuses=("FAILED", "ROLLED_BACK"),
 )
-DIALECTS: Final = (RC4, RC3, RC1, ALPHA, V0_8)
+DIALECTS: Final = (RC4, RC3, RC1, ALPHA)
 """Every dialect, in the order of probing: a node also serves the probes of some older dialects."""
 
 

@@ -33,12 +33,15 @@ RESERVED_VARIABLES: Final = frozenset({
     "DOCKER_CONFIG", "ENGINE", "ETC", "IFS", "IMAGE", "PATH", "REGISTRY_AUTH_FILE",
 })  # fmt: skip
 """Environment variables that Aether Infra sets on a node and, in the last line, those that start a VM's container."""
+RESERVED_SECRETS: Final = RESERVED_VARIABLES - KEY_VARIABLES
+"""The names that a secret must not have. Users may provide their own keys."""
 
 
 def render_environment(cluster: AetherCluster, peers: str, node_id: str | None) -> dict[str, str]:
     """The environment variables of a node, sorted by name: see `AetherCluster.environment`."""
     variables = {
         # read by the node
+        "AETHER_CLUSTER_NAME": cluster.name,  # 1.0.0-rc1 requires it, and an image may be newer than its tag
         "CLUSTER_PEERS": peers,
         "CLUSTER_PORT": str(cluster.ports.cluster),
         "CORE_MAX": str(cluster.staying_nodes),
@@ -58,10 +61,6 @@ def render_environment(cluster: AetherCluster, peers: str, node_id: str | None) 
         "REJOIN_SECONDS": str(cluster.release.rejoin_seconds),
         "START_SECONDS": str(cluster.health.start_seconds),
     }
-    if cluster.release.api_keys:  # 1.0.0-rc1 requires it, and an image may be newer than its tag suggests
-        variables["AETHER_CLUSTER_NAME"] = cluster.name
-    if not cluster.metrics_agent:
-        variables["AETHER_INFRA_METRICS_AGENT"] = "false"
     if cluster.health.unhealthy_threshold > HealthCheck().unhealthy_threshold:
         variables["AETHER_INFRA_DRAIN_CHECKS"] = str(cluster.health.unhealthy_threshold + 1)
     if proxy := _find_proxy(cluster):

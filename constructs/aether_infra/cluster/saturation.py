@@ -34,29 +34,29 @@ def parse_utilizations(overrides: Mapping[str, object]) -> dict[str, float]:
 
 
 def describe_saturation(
-    utilizations: Collection[float], core_nodes: int, *, standalone: bool = False, dialect: Dialect = ALPHA
+    utilizations: Collection[float], core_nodes: int, *, has_workers: bool = False, dialect: Dialect = ALPHA
 ) -> str:
     """Say that the core nodes are saturated, and what to do; empty if they are not.
 
     Args:
         utilizations: the CPU utilization, from 0 to 1, of each core node that reports one.
         core_nodes: the configured number of core nodes.
-        standalone: whether the cluster has standalone workers, or can get some.
+        has_workers: whether the cluster can have workers.
         dialect: that of the nodes' release.
     """
     percent = round(100 * fmean(utilizations or [0]))
     if percent <= SATURATED_PERCENT:
         return ""
-    advice = advise_scaling(core_nodes, dialect, standalone=standalone)
+    advice = advise_scaling(core_nodes, dialect, has_workers=has_workers)
     return f"The core nodes are saturated: they use {percent}% of their CPU. To add capacity, {advice}."
 
 
-def advise_scaling(core_nodes: int, dialect: Dialect, *, standalone: bool = False) -> str:
+def advise_scaling(core_nodes: int, dialect: Dialect, *, has_workers: bool = False) -> str:
     """The configuration change that adds capacity, as the end of a sentence.
 
-    More core nodes slow down consensus, so they are advised only for a release without standalone workers.
+    More core nodes slow down consensus, so they are advised only for a release without workers.
     """
-    if standalone:
+    if has_workers:
         return f"raise max_nodes if the cluster has reached it, or {LARGER_NODES}"
     if dialect == ALPHA:
         edit = Phrase(

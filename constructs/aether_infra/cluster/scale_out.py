@@ -18,7 +18,5 @@ def growth_percent(target_percent: int) -> int:
 
 def growth_step(cluster: AetherCluster, target_percent: int) -> int:
     """The same as a number of workers, for the cluster at its smallest."""
-    if not cluster.workers_add_capacity:
-        return 1
     needed = cluster.min_nodes * growth_percent(target_percent) // 100
     return max(1, min(needed, cluster.max_workers - cluster.min_workers))

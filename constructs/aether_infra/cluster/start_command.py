@@ -13,17 +13,11 @@ from aether_infra.cluster.supervisor import (
     STANDALONE_SCRIPTS,
     add_proxy_script,
     render_supervisor,
-    select_role_scripts,
 )
 from aether_infra.cluster.tags import Role
 
 if TYPE_CHECKING:
     from aether_infra.cluster.cluster import AetherCluster
-
-
-def is_standalone(cluster: AetherCluster, role: Role | None) -> bool:
-    """Whether a cluster's nodes of one role are standalone workers."""
-    return role == "worker" and cluster.has_standalone_workers
 
 
 def wants_repairs(cluster: AetherCluster) -> bool:
@@ -36,18 +30,9 @@ def without_repairs(cluster: AetherCluster) -> AetherCluster:
     return evolve(cluster, repairs=False)
 
 
-def supervisor_source(
-    cluster: AetherCluster, role: Role | None = None, *, on_kubernetes: bool = False
-) -> str:
-    """The supervisor with the parts that a cluster's nodes of one role need; by default, those of any role.
-
-    A standalone worker has a supervisor of its own, which the default never includes.
-    """
-    scripts = cluster.release.restart_policy.supervisor_scripts
-    if is_standalone(cluster, role):
-        scripts = STANDALONE_SCRIPTS
-    elif role:
-        scripts = select_role_scripts(scripts, role)
+def supervisor_source(cluster: AetherCluster, role: Role = "core", *, on_kubernetes: bool = False) -> str:
+    """The supervisor of a cluster's nodes of one role, with the parts that they need."""
+    scripts = STANDALONE_SCRIPTS if role == "worker" else cluster.release.restart_policy.supervisor_scripts
     if not on_kubernetes:
         scripts = tuple(name for name in scripts if name != POD_SCRIPT)
     if cluster.max_concurrent_requests:
@@ -71,20 +56,15 @@ def repair_arguments(cluster: AetherCluster) -> list[str]:
     return [SERVICE.assignment] if wants_repairs(cluster) else []
 
 
-def vm_start_command(cluster: AetherCluster, role: Role | None = None) -> list[str]:
+def vm_start_command(cluster: AetherCluster, role: Role = "core") -> list[str]:
     """The command of a node on a VM. Its supervisor is plain, because the user data is compressed as a whole."""
     return script_command(cluster, supervisor_source(cluster, role))
-
-
-def stored_start_command(cluster: AetherCluster, role: Role) -> list[str]:
-    """The command of a VM that downloads its supervisor. All nodes but standalone workers share one copy."""
-    return vm_start_command(cluster, role if is_standalone(cluster, role) else None)
 
 
 def liveness_port(cluster: AetherCluster, role: Role) -> int:
     """The port on which a cloud checks the liveness path, to decide whether it replaces a VM.
 
-    A standalone worker's supervisor responds in place of Aether. While the core nodes are down, Aether may be too busy
+    A worker's supervisor responds in place of Aether. While the core nodes are down, Aether may be too busy
     to respond, and no replacement could start.
     """
-    return cluster.ports.health if is_standalone(cluster, role) else cluster.ports.management
+    return cluster.ports.health if role == "worker" else cluster.ports.management

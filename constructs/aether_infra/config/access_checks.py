@@ -6,12 +6,12 @@ from collections.abc import Iterator, Sequence
 
 from aether_infra.cluster.access_lists import PUBLIC_ROUTES, AccessList
 from aether_infra.cluster.node_settings import read_access_lists
-from aether_infra.cluster.releases import STANDALONE_VERSION, Release, find_other_version
+from aether_infra.cluster.releases import DEFAULT_RELEASE, DEFAULT_VERSION, Release
 from aether_infra.config.checks import ENV_REFERENCE, Check, list_of
 from aether_infra.config.cluster_facts import APPLICATION_MODE, ClusterFacts, read_mode, read_setting
 from aether_infra.config.problems import show
 from aether_infra.errors import Problem
-from aether_infra.wording import KeyName, Phrase, Text
+from aether_infra.wording import KeyName, Text
 
 
 def access_list(rules: AccessList) -> Check:
@@ -26,11 +26,11 @@ def access_list(rules: AccessList) -> Check:
     return list_of(entry, maximum=rules.max_entries)
 
 
-def explain_missing_repairs(release: Release, image: str, version: str = "", *, repairs: bool | None) -> str:
+def explain_missing_repairs(release: Release, *, repairs: bool | None) -> str:
     """Why the settings rule out the web repairs, and the remedy, as the end of a sentence; empty if they do not."""
-    if other := find_other_version(release, image, version):
-        needed = f"Aether {STANDALONE_VERSION}"
-        return f"needs the repairs of {needed}, but the nodes run {other}: remove it, or use {needed}"
+    if release.name != DEFAULT_RELEASE.name:
+        needed = f"Aether {DEFAULT_VERSION}"
+        return f"needs the repairs of {needed}, but the nodes run {release.name}: remove it, or use {needed}"
     if repairs is False:
         return "needs the repairs of Aether, which `repairs` turns off: remove one of the two"
     return ""
@@ -58,17 +58,10 @@ def _find_included_entries(rules: AccessList, entries: Sequence[str]) -> Iterato
 
 def _warn_of_public_routes(facts: ClusterFacts, entries: Sequence[str]) -> Iterator[Problem]:
     path = f"cloud.{PUBLIC_ROUTES.name}"
-    cluster = facts.cluster
     if _opens_every_route(facts):
         message = Text("has no effect, because ", KeyName(APPLICATION_MODE), " opens every route")
         yield Problem(path, message, "remove that setting to open only these routes")
         return
-    if cluster.max_workers and not cluster.has_standalone_workers:
-        message = Text(
-            "does not apply to forwarding workers, which keep these routes closed: some requests get 401"
-        )
-        standalone = Phrase(file='cloud.worker_mode = "standalone"', construct="worker_mode='standalone'")
-        yield Problem(path, message, Text("set ", standalone, ", or run no workers"))
     if PUBLIC_ROUTES.widest in entries:
         message = Text(
             "opens every route of a slice whose routes.toml has no table [security], also in later updates"

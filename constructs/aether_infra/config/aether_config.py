@@ -102,7 +102,6 @@ class AetherConfig(SharedTables):
             command=self.cloud.command,
             max_concurrent_requests=self.cloud.max_concurrent_requests,
             repairs=self.cloud.repairs,
-            metrics_agent=self.cloud.metrics_agent,
             worker_mode=self.cloud.worker_mode,
             public_routes=self.cloud.public_routes,
             cors_origins=self.cloud.cors_origins,

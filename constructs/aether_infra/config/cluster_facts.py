@@ -84,8 +84,6 @@ class ClusterFacts:
     zone_count: int
     """Number of zones that the core nodes are spread over; 0 if unknown."""
     exposure: Exposure
-    max_nodes_source: str = ""
-    """Path of the key that allows workers; default: `max_nodes`."""
     may_have_sidecars: bool = False
     """Whether the app can still add containers that the nodes reach on `localhost`."""
 

@@ -12,18 +12,13 @@ from collections.abc import Iterator, Mapping
 from math import ceil
 from typing import Final
 
-from aether_infra.cluster.api_keys import KEY_VARIABLES
-from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.networks import ANYWHERE, is_private
-from aether_infra.cluster.node_settings import RESERVED_VARIABLES
 from aether_infra.cluster.releases import (
     DEFAULT_IMAGE,
     MOVING_TAG,
     OFFICIAL_IMAGE,
-    explain_no_standalone_workers,
     release_of_image,
 )
-from aether_infra.cluster.saturation import LARGER_NODES, advise_scaling
 from aether_infra.config.access_checks import find_access_warnings
 from aether_infra.config.cloud import MEASURED_START_SECONDS, warn_of_mutable_tag
 from aether_infra.config.cluster_facts import (
@@ -38,7 +33,6 @@ from aether_infra.config.keys import rules_of, warning
 from aether_infra.config.problems import join_path, show, walk
 from aether_infra.config.reachability import advise_tunnel, find_unreachable_ports
 from aether_infra.errors import Problem
-from aether_infra.plural import count
 from aether_infra.wording import Phrase, Text
 
 REDACTED: Final = re.compile("password|secret|key|token", re.IGNORECASE)
@@ -107,32 +101,15 @@ def _warn_of_preview(facts: ClusterFacts) -> Iterator[Problem]:
 
 
 @warning
-def _warn_of_forwarding_workers(facts: ClusterFacts) -> Iterator[Problem]:
+def _warn_of_workers(facts: ClusterFacts) -> Iterator[Problem]:
     cluster = facts.cluster
-    if cluster.max_workers and not cluster.workers_add_capacity:
-        message = (
-            f"allows {count(cluster.max_workers, 'worker')}, but workers of Aether {cluster.release.name} only "
-            "forward requests to the core nodes, so none is added when those are busy"
-        )
-        path = facts.max_nodes_source or facts.path("max_nodes")
-        advice = advise_scaling(cluster.core_nodes, cluster.release.dialect)
-        if cluster.release.dialect == ALPHA and explain_no_standalone_workers(cluster.release, facts.image):
-            advice = LARGER_NODES
-        yield Problem(path, message, Text("to add capacity, ", advice))
-
-
-@warning
-def _warn_of_standalone_workers(facts: ClusterFacts) -> Iterator[Problem]:
-    cluster = facts.cluster
-    if not cluster.has_standalone_workers:
-        return
-    if not cluster.max_workers:
+    if cluster.worker_mode and not cluster.has_workers:
         message = "allows no workers, so worker_mode has no effect"
         yield Problem(facts.path("max_nodes"), message, f"set it to more than {cluster.core_nodes}")
-    elif cluster.command:
+    elif cluster.has_workers and cluster.command:
         message = (
             "must pass its environment to Java unchanged, and name no peers or cluster port. "
-            "Otherwise, standalone workers get no traffic"
+            "Otherwise, workers get no traffic"
         )
         yield Problem("cloud.command", message, "see `aether-infra docs scale`")
 
@@ -206,9 +183,6 @@ def _warn_of_open_management(facts: ClusterFacts) -> Iterator[Problem]:
         condition = ' if the variable is "none"' if mode == "variable" else ""
         message = f"lets anyone who can reach the management API run code on the nodes{condition}"
         yield Problem(MANAGEMENT_MODE, message, 'use "api-key"')
-    if facts.exposure.management_cidrs and not release.api_keys:
-        message = f"opens the management API without authentication: Aether {release.name} has no API keys"
-        yield Problem(facts.path("management_cidrs"), message)
 
 
 @warning
@@ -222,14 +196,6 @@ def _warn_of_visible_secrets(facts: ClusterFacts) -> Iterator[Problem]:
         for path, value in settings:
             if f"${{env:{name}}}" in value and not REDACTED.search(path):
                 yield Problem(path, f"contains the secret {name}, which {message}", hint)
-
-
-@warning
-def _warn_of_script_variables(facts: ClusterFacts) -> Iterator[Problem]:
-    """Unlike in `[cloud.environment]`, this is not an error, because earlier releases accepted these names."""
-    for name in sorted(RESERVED_VARIABLES.intersection(facts.secrets) - KEY_VARIABLES):
-        message = "may be overwritten, because the node's scripts use this variable"
-        yield Problem(join_path("cloud.secrets", name), message, "use a different name")
 
 
 @warning

@@ -53,7 +53,7 @@ def find_database_warnings(facts: ClusterFacts) -> Iterator[Problem]:
             yield from _check_hosts(path, table)
         if facts.cluster.release.dialect != ALPHA:
             continue
-        if facts.cluster.has_standalone_workers and facts.cluster.max_workers:
+        if facts.cluster.has_workers:
             yield from _check_connections(path, table, facts.cluster.max_nodes)
         if "async_url" in table:
             yield from _check_async(path, table)

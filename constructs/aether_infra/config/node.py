@@ -14,7 +14,7 @@ from attrs import evolve, frozen
 from aether_infra.cluster.cluster import CORE_NODES, DEFAULT_COLLECTOR, NAME_PATTERN, GarbageCollector
 from aether_infra.cluster.names import explain_cluster_name
 from aether_infra.cluster.ports import FAILURE_DETECTION_OFFSET, MAX_PORT, Ports
-from aether_infra.cluster.releases import find_release
+from aether_infra.cluster.releases import is_version
 from aether_infra.cluster.sizes import MIN_HEAP_MIB
 from aether_infra.config.checks import Check, choice, number, string
 from aether_infra.config.keys import Table, for_constructs, key, rule
@@ -65,7 +65,7 @@ NAMESPACE: Final = string(
 )
 VERSION: Final = Check(
     description='an Aether version, such as "1.0.0-rc1"',
-    accepts=lambda value: isinstance(value, str) and find_release(value) is not None,
+    accepts=lambda value: isinstance(value, str) and is_version(value),
     json_schema={"type": "string"},
 )
 

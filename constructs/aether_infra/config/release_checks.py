@@ -11,11 +11,12 @@ from collections.abc import Iterator
 from typing import Final
 
 from aether_infra.cluster.access_lists import ACCESS_LISTS
-from aether_infra.cluster.dialects import ALPHA, Bug
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.proxy import BUILD_IMAGE, NEEDS_PROXY
 from aether_infra.cluster.releases import (
     DEFAULT_IMAGE,
-    explain_no_standalone_workers,
+    explain_no_workers,
+    explain_unsupported,
     find_release,
     is_upstream_image,
     release_of_image,
@@ -57,12 +58,23 @@ def _check_release(config: AetherConfig) -> Iterator[Problem]:
 
 
 @rule
-def _check_worker_mode(config: AetherConfig) -> Iterator[Problem]:
-    if not config.has_standalone_workers:
+def _check_oldest_release(config: AetherConfig) -> Iterator[Problem]:
+    if reason := explain_unsupported(image=config.cloud.image or ""):
+        yield Problem("cloud.image", reason)
+    elif reason := explain_unsupported(version=config.cluster.version or ""):
+        yield Problem("cluster.version", reason)
+
+
+@rule
+def _check_workers(config: AetherConfig) -> Iterator[Problem]:
+    if not (reason := explain_no_workers(config.release)):
         return
-    image = config.cloud.image or ""
-    if reason := explain_no_standalone_workers(config.release, image, config.cluster.version or ""):
-        yield Problem("cloud.worker_mode", f'is "standalone", which {reason}', "remove it")
+    for section in config.sections.values():
+        has_limit = section.has_key("max_nodes") and section.max_nodes > section.core_nodes
+        is_enabled = section.max_nodes > section.core_nodes or config.cloud.worker_mode
+        paths = [section.workers_key if is_enabled else "", section.path("max_nodes") if has_limit else ""]
+        hint = f"remove it. To add capacity, {advise_scaling(section.core_nodes, config.release.dialect)}"
+        yield from (Problem(path, f"enables workers, but {reason}", hint) for path in paths if path)
 
 
 @rule
@@ -70,10 +82,7 @@ def _check_access_lists(config: AetherConfig) -> Iterator[Problem]:
     cloud = config.cloud
     # An invalid list counts too, so that one run reports both problems.
     for path in filter(config.raw_value, (f"cloud.{each.name}" for each in ACCESS_LISTS)):
-        version = config.cluster.version or ""
-        if reason := explain_missing_repairs(
-            config.release, cloud.image or "", version, repairs=cloud.repairs
-        ):
+        if reason := explain_missing_repairs(config.release, repairs=cloud.repairs):
             yield Problem(path, reason)
 
 
@@ -115,30 +124,8 @@ def _check_security(config: AetherConfig) -> Iterator[Problem]:
         yield Problem("app-http.jwks_url", f"is not an HTTPS URL, {fatal}")
 
 
-@rule
-def _check_manager(config: AetherConfig) -> Iterator[Problem]:
-    if config.release.tested:
-        yield from _find_idle_manager(config)
-
-
 @warning
-def _warn_of_manager(config: AetherConfig) -> Iterator[Problem]:
-    if not config.release.tested:  # Only a warning, for backward compatibility.
-        yield from _find_idle_manager(config)
-
-
-def _find_idle_manager(config: AetherConfig) -> Iterator[Problem]:
-    if config.cloud.manager.enabled and not config.release.workers:
-        message = f"has no workers to manage: Aether {config.release.name} supports only core nodes"
-        hint = f"use cloud.image = {show(DEFAULT_IMAGE)}, or cloud.manager.enabled = false"
-        yield Problem("cloud.manager.enabled", message, hint)
-
-
-@warning
-def _warn_of_unused_agent(config: AetherConfig) -> Iterator[Problem]:
-    if not config.cloud.metrics_agent and not config.release.dialect.has(Bug.KEEPS_METHOD_HISTORY):
-        message = f"has no effect: nodes of Aether {config.release.name} never load the agent"
-        yield Problem("cloud.metrics_agent", message, "remove it")
+def _warn_of_unused_repairs(config: AetherConfig) -> Iterator[Problem]:
     if config.cloud.repairs is not None and config.release.dialect != ALPHA:
         message = f"has no effect: nodes of Aether {config.release.name} never load the repairs"
         yield Problem("cloud.repairs", message, "remove it")
@@ -149,18 +136,3 @@ def _warn_of_missing_image(config: AetherConfig) -> Iterator[Problem]:
     if config.cloud.image is None and any(section.has_infrastructure for section in config.sections.values()):
         message = "is not set, so the nodes pull `latest` from the new registry, which starts out empty"
         yield Problem("cloud.image", message, f"push an image there, or use {show(DEFAULT_IMAGE)}")
-
-
-@warning
-def _warn_of_missing_workers(config: AetherConfig) -> Iterator[Problem]:
-    for section in config.sections.values():
-        core = section.core_nodes
-        name = "max_nodes" if section.has_key("max_nodes") else "min_nodes"
-        requested = config.raw_value(section.path(name)) or core
-        if requested > core and not config.release.workers:
-            message = f"is limited to {core}: Aether {config.release.name} supports only core nodes"
-            if config.release.admits_only_own_workers:
-                message += ", unless one of its own compute providers creates the workers"
-            yield section.problem(
-                name, message, f"to add capacity, {advise_scaling(core, config.release.dialect)}"
-            )

@@ -59,8 +59,6 @@ class CloudSection(Table):
     """Whether the load balancer also terminates TLS for the management API."""
     manager_uses_vm: ClassVar[bool] = True
     """Whether the runtime manager runs on a VM if the nodes do. Otherwise it always runs in a container."""
-    scales_to_zero: ClassVar[tuple[str, ...]] = ()
-    """The compute types whose autoscaler accepts a maximum of zero workers."""
     ignored_if_unused: ClassVar[tuple[str, ...]] = ()
     """Keys that cause only a warning, not an error, if the compute type does not use them."""
     unsupported_keys: ClassVar[Mapping[str, str]] = {}
@@ -96,10 +94,9 @@ class CloudSection(Table):
     """Minimum number of nodes, including core nodes. Each node beyond the core nodes is a worker. Default: the number
     of core nodes."""
     max_nodes: int = key(lambda section: section.default_max_nodes, number(3, 1000))
-    """Maximum number of nodes, including core nodes. Workers add capacity with `worker_mode = "standalone"`. That mode
-    enables workers. So do `spot`, `[cloud.scaling]`, `workers_run_slices`, the runtime manager, and a `min_nodes` above
-    the number of core nodes. Default: the number of core nodes. With workers enabled, the larger of 10 and
-    `min_nodes`."""
+    """Maximum number of nodes, including core nodes. Each node beyond the core nodes is a worker. Default: the number
+    of core nodes. If another key enables workers, the default is the larger of 10 and `min_nodes`. Those keys are
+    `worker_mode`, `spot`, `[cloud.scaling]`, the runtime manager, and a `min_nodes` above the number of core nodes."""
     allowed_cidrs: tuple[str, ...] = key((ANYWHERE,), list_of(network()))
     """CIDR ranges that can reach the applications."""
     management_cidrs: tuple[str, ...] = key((), list_of(network()))
@@ -158,15 +155,7 @@ class CloudSection(Table):
     @property
     def default_max_nodes(self) -> int:
         """The default of `max_nodes`, which allows workers only if another key asks for them."""
-        asks_for_workers = self._workers_key or self.config.release.workers_run_slices
-        return max(self.min_nodes, DEFAULT_MAX_NODES) if asks_for_workers else self.core_nodes
-
-    @property
-    def max_nodes_source(self) -> str:
-        """The path of `max_nodes` if it is set, or else of the key that has raised its default."""
-        if self._workers_key and not self.has_key("max_nodes"):
-            return self._workers_key
-        return self.path("max_nodes")
+        return max(self.min_nodes, DEFAULT_MAX_NODES) if self.workers_key else self.core_nodes
 
     @property
     def worker_cpu(self) -> WorkerCpu:
@@ -176,8 +165,9 @@ class CloudSection(Table):
         return WorkerCpu(request=parse_cpu(resources.cpu_request), limit=resources.millicores, own_vm=own_vm)
 
     @property
-    def _workers_key(self) -> str:
-        if self.config.has_standalone_workers:
+    def workers_key(self) -> str:
+        """The path of a key other than `max_nodes` that enables workers; empty if there is none."""
+        if self.config.cloud.worker_mode:
             return "cloud.worker_mode"
         if self.min_nodes > self.core_nodes:
             return self.path("min_nodes")
@@ -189,9 +179,9 @@ class CloudSection(Table):
 
     @property
     def reserved_nodes(self) -> int:
-        """Number of nodes that a file without any worker setting plans for; 0 for other files."""
+        """Size to which a managed node pool can grow for other pods, if the file has no worker setting; else 0."""
         is_unspecified = self.max_nodes == self.core_nodes and not self.has_key("max_nodes")
-        return DEFAULT_MAX_NODES if is_unspecified and self.config.release.workers else 0
+        return DEFAULT_MAX_NODES if is_unspecified and self.in_kubernetes and self.has_infrastructure else 0
 
     @property
     def node_limit(self) -> int:
@@ -360,7 +350,7 @@ class CloudSection(Table):
                 paths.append(path)
         message = f"has no effect with compute = {show(self.compute)} on {self.cloud}"
         yield from (Problem(path, message, "remove it") for path in paths)
-        for path in (self.path("spot"), "cloud.workers_run_slices"):
+        for path in (self.path("spot"), "cloud.scaling"):
             if self.config.raw_value(path) and self.max_nodes == self.core_nodes:
                 yield Problem(path, "has no effect without workers", "increase max_nodes, or remove it")
 

@@ -9,9 +9,9 @@ from typing import Final
 
 from attrs import evolve
 
-from aether_infra.cluster.access_lists import ACCESS_VARIABLES
 from aether_infra.cluster.cluster import CORE_NODES, AetherCluster
 from aether_infra.cluster.networks import is_private
+from aether_infra.cluster.node_settings import RESERVED_SECRETS
 from aether_infra.cluster.sizes import (
     MIN_HEAP_MIB,
     SMALL_HEAP_MIB,
@@ -103,10 +103,7 @@ def _check_tags(section: CloudSection) -> Iterator[Problem]:
 
 @rule
 def _check_secrets(section: CloudSection) -> Iterator[Problem]:
-    reserved = AetherCluster(name="any").environment("any", "any").keys() | {
-        "AETHER_CLUSTER_NAME",
-        *ACCESS_VARIABLES,
-    }
+    reserved = {*AetherCluster(name="any").environment("any", "any"), *RESERVED_SECRETS}
     for name, reference in section.secrets.items():
         path = join_path("cloud.secrets", name)
         if not re.fullmatch(VARIABLE_NAME, name):
@@ -122,7 +119,7 @@ def _check_manager(section: CloudSection) -> Iterator[Problem]:
     on_vm = section.on_vms and section.manager_uses_vm
     if not section.has_manager:
         return
-    if section.config.release.workers and section.max_nodes == section.core_nodes:
+    if section.max_nodes == section.core_nodes:
         yield section.problem("max_nodes", "leaves no workers for the manager to scale", "increase it")
     if manager.api_keys:
         yield from section.check_secret("cloud.manager.api_keys", manager.api_keys)
@@ -254,7 +251,7 @@ def _warn_of_unknown_names(section: CloudSection) -> Iterator[Problem]:
 @for_constructs
 def _warn_of_duplicate_zones(section: CloudSection) -> Iterator[Problem]:
     for zone, count in Counter(section.zones).items():
-        if count > 1:  # Only a warning, for backward compatibility.
+        if count > 1:
             message = f"lists {show(zone)} {count} times, so the core nodes are not spread evenly"
             yield section.problem("availability_zones", message, "list each zone once")
 
@@ -280,7 +277,6 @@ def _warn_as_constructs_do(section: CloudSection) -> Iterator[Problem]:
         secrets=section.secrets,
         zone_count=section.zone_count,
         exposure=exposure,
-        max_nodes_source=section.max_nodes_source,
     )
     return find_warnings(facts)
 
@@ -308,9 +304,7 @@ def _warn_of_plain_http(section: CloudSection) -> Iterator[Problem]:
 def _warn_of_minimum_worker(section: CloudSection) -> Iterator[Problem]:
     core = section.core_nodes
     scaled = section.in_kubernetes and not section.config.cloud.manager.enabled and section.max_nodes > core
-    # Workers that only forward requests have a warning of their own, which advises against all of them.
-    are_useful = section.config.has_standalone_workers or section.config.release.workers_run_slices
-    if scaled and are_useful and section.min_nodes == core and section.has_key("min_nodes"):
+    if scaled and section.min_nodes == core and section.has_key("min_nodes"):
         message = (
             "allows zero workers, but Kubernetes always runs one because it scales on the workers' CPU load"
         )

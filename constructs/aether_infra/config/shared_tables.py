@@ -59,14 +59,7 @@ class SharedTables(Table):
             path = getattr(health, name)
             if path not in {None, "/health"}:  # No release serves /health.
                 release = evolve(release, **{name: path})
-        if self.cloud.workers_run_slices is not None:
-            release = evolve(release, workers_run_slices=self.cloud.workers_run_slices)
         return release
-
-    @property
-    def has_standalone_workers(self) -> bool:
-        """Whether each worker runs the applications by itself."""
-        return self.cloud.worker_mode == "standalone"
 
     @property
     def security_mode(self) -> str:

@@ -50,7 +50,7 @@ def _effective_values(config: AetherConfig) -> dict[str, Any]:
 def _worker_defaults(config: AetherConfig) -> dict[str, Any]:
     """The defaults that a file cannot state without asking for workers, or keeping the node pools from growing."""
     paths = [each.path("max_nodes") for each in config.sections.values() if each.reserved_nodes]
-    if paths:
+    if not all(each.workers_key or each.max_nodes > each.core_nodes for each in config.sections.values()):
         paths.append("cloud.scaling.")
     return {
         path: value

@@ -48,8 +48,6 @@ WEB_REPAIRS: Final = WEB.name
 HAS_REPAIRS: Final = "yes"
 NO_ROOM: Final = "the nodes have no room for"
 REPAIRS_OFF: Final = "the repairs of Aether are off, so role checks can be skipped. Remove `repairs = false`"
-NO_WORKERS: Final = "no worker settings"
-"""Marks a file that does not ask for workers. Up to 0.8.0, such a file allowed up to 10 nodes."""
 UNKNOWN_ENTRIES: Final = " from a reference"
 """Follows `public_routes` or `cors_origins`, for the entries that are unknown until apply."""
 ENTRY_SEPARATOR: Final = ", "
@@ -108,7 +106,7 @@ def summarize_nodes(
     environment = cluster.environment(peers="")
     arguments = "".join(repair_arguments(cluster))
     scripts = {SCRIPTS: supervisor_source(cluster, on_kubernetes=True)}
-    if cluster.has_standalone_workers:
+    if cluster.has_workers:
         scripts[WORKER_SCRIPTS] = supervisor_source(cluster, "worker", on_kubernetes=True)
     return {
         IMAGE: Fact(image, is_shown=True),
@@ -224,8 +222,8 @@ def summarize_arguments(cluster: AetherCluster) -> Facts:
         "health.start_seconds": cluster.health.start_seconds,
     }
     facts = {name: Fact(value, is_shown=True) for name, value in numbers.items()}
-    if cluster.has_standalone_workers:
-        facts["worker_mode"] = Fact(cluster.worker_mode, is_shown=True)
+    if cluster.has_workers:
+        facts["worker_mode"] = Fact("standalone", is_shown=True)
     if cluster.command:
         facts["command"] = Fact(list(cluster.command), is_shown=False)
     return facts
@@ -235,8 +233,6 @@ def summarize_keys(config: AetherConfig, section: CloudSection, *, runs_nodes: b
     """The keys that a file sets for one cloud. Those outside `[cloud]` belong to the stack that runs the nodes."""
     tables = objects_of(config, "") if runs_nodes else objects_of(config.cloud, "cloud")
     facts: Facts = {}
-    if runs_nodes and section.reserved_nodes:
-        facts[NO_WORKERS] = Fact(value=True, is_shown=True)
     for place, table in [*tables, *objects_of(section, f"cloud.{section.cloud}")]:
         for key, value in _list_keys(config, place, table):
             facts |= _summarize_key(key, value, config.raw_value(key, resolved=False))

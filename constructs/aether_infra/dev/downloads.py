@@ -16,7 +16,7 @@ from urllib.error import HTTPError
 from urllib.request import urlopen
 
 from aether_infra.applications.jars import ZIP_ERRORS
-from aether_infra.cluster.releases import STANDALONE_VERSION
+from aether_infra.cluster.releases import DEFAULT_VERSION
 from aether_infra.config.home import find_cache_directory
 from aether_infra.errors import CommandError, UsageError
 from aether_infra.progress import report
@@ -24,7 +24,7 @@ from aether_infra.progress import report
 NODE_JAR_VARIABLE: Final = "AETHER_NODE_JAR"
 NODE_JAR: Final = "aether-node.jar"
 MAIN_CLASS: Final = "org.pragmatica.aether.Main"
-RELEASE_URL: Final = f"https://github.com/pragmaticalabs/pragmatica/releases/download/v{STANDALONE_VERSION}"
+RELEASE_URL: Final = f"https://github.com/pragmaticalabs/pragmatica/releases/download/v{DEFAULT_VERSION}"
 """It has the JAR and `SHA256SUMS`. Source: `.github/workflows/release.yml` in that repository."""
 DRIVER_URL: Final = (
     "https://repo.maven.apache.org/maven2/org/postgresql/postgresql/42.7.15/postgresql-42.7.15.jar"
@@ -54,7 +54,7 @@ def find_node_jar() -> Path:
                 f"{NODE_JAR_VARIABLE} names {own}, which {problem}. To download the JAR, unset it"
             )
         return Path(own).resolve()
-    jar = find_cache_directory().resolve() / f"aether-{STANDALONE_VERSION}" / NODE_JAR
+    jar = find_cache_directory().resolve() / f"aether-{DEFAULT_VERSION}" / NODE_JAR
     checksums = jar.with_name("SHA256SUMS")
     try:
         if not _is_intact(jar, _read_checksum(checksums)):

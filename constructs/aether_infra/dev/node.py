@@ -21,7 +21,7 @@ from aether_infra.applications.desired import write_key
 from aether_infra.cluster.jvm_report import JvmReport, Repairs
 from aether_infra.cluster.ports import Ports
 from aether_infra.cluster.protocol import Key
-from aether_infra.cluster.releases import STANDALONE_VERSION
+from aether_infra.cluster.releases import DEFAULT_VERSION
 from aether_infra.dev.launch import DEV_AGENT, HEAP_MIB, NODE_ID, REPAIR_AGENT, STANDALONE_AGENT, Launch
 from aether_infra.errors import CommandError, UsageError
 from aether_infra.progress import report
@@ -45,7 +45,7 @@ FULL_HEAP_MIB: Final = HEAP_MIB * 6 // 10
 LIVE_DATA: Final = re.compile(rb"(?m)^jvm_gc_live_data_size_bytes\S* (\S+)")
 HEAP_GROWS: Final = "Aether keeps a part of each build in memory"
 REPAIRS_APPLIED: Final = ("applied", "web: applied", "service: applied")
-OTHER_RELEASE: Final = f"It must be the JAR of Aether {STANDALONE_VERSION}"
+OTHER_RELEASE: Final = f"It must be the JAR of Aether {DEFAULT_VERSION}"
 
 
 class NodeExitError(CommandError):

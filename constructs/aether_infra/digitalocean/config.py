@@ -271,7 +271,7 @@ class DigitaloceanConfig(CloudSection):
         yield from super().find_unused_keys()
         yield from self.find_unused_cooldown()
         yield Problem("cloud.log_retention_days", "has no effect: DigitalOcean stores no logs", "remove it")
-        scales = self.node_limit > self.core_nodes and not self.has_manager
+        scales = self.max_nodes > self.core_nodes and not self.has_manager
         if self.in_kubernetes and self.metrics_server and not scales:
             yield self.problem("metrics_server", "has no effect without autoscaled workers", "remove it")
         if self.ssh_key_ids and set(self.management_cidrs) <= {ANYWHERE}:

@@ -89,8 +89,7 @@ class Variables:
         set_attribute(section.config.cluster, "nodes", section.core_nodes)
         set_attribute(section.config.cluster, "version", section.config.release.name)
         names = KEYS | {section.machine_type_key, *section.certificate_keys.values()}
-        has_idle_autoscaler = section.reserved_nodes and section.compute in section.scales_to_zero
-        if section.min_nodes == section.max_nodes and not has_idle_autoscaler:
+        if section.min_nodes == section.max_nodes:
             names -= NODE_LIMITS
         for table in (section.config.cloud, section):
             for key in keys_of(type(table)).values():

@@ -211,7 +211,7 @@ def _has_quorum(cluster: AetherCluster, observation: Observation) -> bool:
 
 def workers_for_load(cluster: AetherCluster, scaling: Scaling, load: Load | None) -> tuple[int, int]:
     """The fewest and the most workers that it may take to bring utilization to the target."""
-    if not cluster.workers_add_capacity:
+    if not cluster.has_workers:
         return cluster.min_workers, cluster.min_workers  # More would relieve no core node.
     if load is None:
         return cluster.min_workers, cluster.max_workers
@@ -251,7 +251,7 @@ def _scale_for_load(  # noqa: PLR0911 - one return per rule
 
 def _assess_load(cluster: AetherCluster, scaling: Scaling, now: ClusterSnapshot) -> tuple[str, bool]:
     """The start of a decision's reason, and whether the load calls for more workers."""
-    if not cluster.workers_add_capacity:
+    if not cluster.has_workers:
         return "Workers only forward requests", False
     if now.load is None:
         return _explain_unknown_load(cluster, now.observation), False
@@ -261,7 +261,7 @@ def _assess_load(cluster: AetherCluster, scaling: Scaling, now: ClusterSnapshot)
 
 
 def _explain_unknown_load(cluster: AetherCluster, observation: Observation) -> str:
-    if not cluster.has_standalone_workers:
+    if not cluster.has_workers:
         return "The load is unknown"
     if observation.health.supervisors:
         return "The load is unknown until the warm-up ends"
@@ -356,7 +356,7 @@ class Controller:
         saturation = describe_saturation(
             observation.health.core_cpu.values(),
             self._cluster.core_nodes,
-            standalone=self._cluster.has_standalone_workers,
+            has_workers=self._cluster.has_workers,
         )
         reason = f"{reason} {saturation}".strip()
         if reason != self.reason:
@@ -422,7 +422,7 @@ class Controller:
     def _measure_load(
         self, scaling: Scaling, observation: Observation, retired: Collection[str]
     ) -> Load | None:
-        if self._cluster.has_standalone_workers:
+        if self._cluster.has_workers:
             return self._meter.measure(observation, retired, scaling.warm_up_seconds)
         return sum_member_load(observation.health, self._cluster.core_nodes)
 

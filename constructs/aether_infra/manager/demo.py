@@ -127,7 +127,7 @@ class DemoCloud:
                 zone=each.zone,
                 machine_type="demo",
                 created_at=each.created_at,
-                outdated=each.role == "worker" and each.standalone != self.cluster.has_standalone_workers,
+                outdated=each.role == "worker" and each.standalone != self.cluster.has_workers,
             )
             for each in self.instances.values()
             if each.terminates_at > now
@@ -159,7 +159,7 @@ class DemoCloud:
             created_at=datetime.now(UTC) + timedelta(milliseconds=self._count),
             starts_at=now + self.boot_seconds,
             joins_at=now + 2 * self.boot_seconds,
-            standalone=role == "worker" and self.cluster.has_standalone_workers,
+            standalone=role == "worker" and self.cluster.has_workers,
         )
         self.instances[instance.id] = instance
         return instance

@@ -61,7 +61,7 @@ def find_node(access: ClusterAccess, name: str) -> PlatformNode:
     for node in nodes:
         if access.cluster.release.slot_of(name) == node.name or name == node.role == "manager":
             return node
-    if access.cluster.has_standalone_workers and any(node.address for node in nodes):
+    if access.cluster.has_workers and any(node.address for node in nodes):
         with suppress(AccessError, ApiError), open_api(access, find_key(access, READ_ROLES)) as api:
             reports = WorkerReports(SharedState.read(api).workers, are_current=False)
             for node in nodes:
@@ -126,7 +126,7 @@ def _warn_if_unencrypted(url: str) -> None:
 
 def find_key(access: ClusterAccess, roles: Sequence[Permission]) -> str:
     """Return `$AETHER_API_KEY` if it is set, otherwise the cluster's key for the first role that has a readable one."""
-    if (key := key_from_environment()) or not access.cluster.release.api_keys:
+    if key := key_from_environment():
         return key
     for role in roles[:-1]:
         with suppress(AccessError):

@@ -239,10 +239,10 @@ def _check_saturation(
     health: ClusterHealth,
 ) -> ClusterHealth:
     cpu = [state.cpu[node] for node in nodes.connected_core if node in state.cpu]
-    standalone = access.cluster.has_standalone_workers if access else bool(state.workers)
+    standalone = access.cluster.has_workers if access else bool(state.workers)
     return evolve(
         health,
-        saturation=describe_saturation(cpu, len(nodes.core), standalone=standalone, dialect=api.dialect),
+        saturation=describe_saturation(cpu, len(nodes.core), has_workers=standalone, dialect=api.dialect),
     )
 
 

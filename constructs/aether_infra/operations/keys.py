@@ -37,8 +37,6 @@ BOOTSTRAP_SECONDS = 60
 
 def require_generated_keys(cluster: DeployedCluster) -> None:
     """Raise a `CommandError` unless the cluster's keys were generated with it."""
-    if not cluster.release.api_keys:
-        raise CommandError(f"Aether {cluster.release.name} has no API keys")
     if own := [name for name in (API_KEYS, API_KEY, CLIENT_KEY) if name in cluster.secrets]:
         raise CommandError(
             f"you manage {' and '.join(own)} yourself. Add the new key to {API_KEYS}, run `aether-infra "

@@ -144,9 +144,7 @@ def _diagnose(access: ClusterAccess, error: AetherInfraError, *, is_down: bool) 
         first = min((node for node in nodes if node.role == "core"), default=None)
         if first and not first.ready and access.cluster.release.restart_policy.is_rolling:
             lines.append(f"{first.name} is away. {FIRST_NODE_AWAY}")
-        if access.cluster.has_standalone_workers and any(
-            node.ready for node in nodes if node.role == "worker"
-        ):
+        if access.cluster.has_workers and any(node.ready for node in nodes if node.role == "worker"):
             lines.append(KEEP_WORKERS)
         return UnhealthyError(lines, _choose_remedies(access, listed, nodes, error.remedies))
     if capacity := find_capacity_problems(access, sum(node.ready for node in nodes if node.role == "worker")):

@@ -97,7 +97,7 @@ def _list_workers(
 ) -> list[Worker]:
     """Without permission to query the platform, only their reports count."""
     reports = WorkerReports(state.workers, can_report and not state.locks, state.stopped_workers)
-    if access and access.cluster.has_standalone_workers:
+    if access and access.cluster.has_workers:
         try:
             return reports.match(access.cluster, access.nodes.find("worker"), nodes.connected)
         except WrongClusterError:

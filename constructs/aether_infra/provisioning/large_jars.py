@@ -6,9 +6,8 @@ from aether_infra.applications.desired import UNKNOWN, SharedState
 from aether_infra.applications.jars import base_of
 from aether_infra.applications.packaging.uploads import MAX_JAR_MIB
 from aether_infra.applications.repository import read_size
-from aether_infra.cluster.releases import is_other_build
 from aether_infra.config.section import CloudSection
-from aether_infra.config.summary import HAS_REPAIRS, IMAGE, REPAIRS, SUMMARY_OUTPUT, Summary
+from aether_infra.config.summary import HAS_REPAIRS, REPAIRS, SUMMARY_OUTPUT, Summary
 from aether_infra.errors import AetherInfraError, CommandError
 from aether_infra.operations.connection import READ_ROLES, find_key, open_access, open_api
 from aether_infra.progress import report
@@ -51,7 +50,7 @@ def removes_repairs(plan: Plan) -> bool:
 
 
 def _has_repairs(summary: Summary) -> bool:
-    return summary.get(REPAIRS) == HAS_REPAIRS and not is_other_build(summary.get(IMAGE, ""))
+    return summary.get(REPAIRS) == HAS_REPAIRS
 
 
 def find_large_applications(api: ManagementApi) -> list[str]:

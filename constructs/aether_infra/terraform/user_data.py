@@ -18,7 +18,7 @@ from aether_infra.cluster.node_settings import configured_variables
 from aether_infra.cluster.repairs import ARCHIVES
 from aether_infra.cluster.scripts import render_template
 from aether_infra.cluster.secrets_script import PRINT_VARIABLE
-from aether_infra.cluster.start_command import stored_start_command, vm_start_command
+from aether_infra.cluster.start_command import vm_start_command
 from aether_infra.cluster.supervisor.launcher import GZIP_LEVEL
 from aether_infra.cluster.tags import Role
 from aether_infra.cluster.tokens import TOKEN, contains_unknown
@@ -87,7 +87,7 @@ def store_programs(
     `store` gets a program's name and its encoded content, and returns the command with which a VM prints that.
     """
     downloads = {}
-    for path, content in list_programs(stored_start_command(cluster, role)).items():
+    for path, content in list_programs(vm_start_command(cluster, role)).items():
         name = PurePosixPath(path).stem
         downloads[path] = store(name, add_gzipped_script(scope, f"{role}-{name}", content))
     return downloads
@@ -99,17 +99,17 @@ def store_in_secrets(
     """Like `store_programs`, but in parts that fit into a secret: `supervisor`, `supervisor-2` and so on."""
     return {
         path: _store_parts(scope, PurePosixPath(path).stem, content, store)
-        for path, content in list_programs(stored_start_command(cluster, "core")).items()
+        for path, content in list_programs(vm_start_command(cluster, "core")).items()
     }
 
 
 def store_worker_supervisor(
     scope: Construct, cluster: AetherCluster, store: Callable[[str, str], str]
 ) -> dict[str, str]:
-    """Return the downloads in which a worker differs from `store_in_secrets`: none, unless it is standalone."""
-    if not (cluster.has_standalone_workers and cluster.can_grow):
+    """Return the downloads in which a worker differs from `store_in_secrets`: its supervisor."""
+    if not cluster.has_workers:
         return {}
-    content = list_programs(stored_start_command(cluster, "worker"))[SUPERVISOR]
+    content = list_programs(vm_start_command(cluster, "worker"))[SUPERVISOR]
     return {SUPERVISOR: _store_parts(scope, "worker-supervisor", content, store)}
 
 

@@ -53,7 +53,7 @@ def read_routing_nodes(api: ManagementApi, cluster: DeployedCluster | None) -> R
 
 def _allows_forwarding_workers(cluster: DeployedCluster) -> bool:
     """The output of a team's own stack does not have the limit, so such a cluster may have any number."""
-    if cluster.has_standalone_workers:
+    if cluster.has_workers:
         return False
     limit = cluster.outputs.get("runtime", {}).get("max_nodes")
     return limit is None or int(limit) > cluster.core_nodes

@@ -160,7 +160,7 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
             "instances: use fewer secrets or grants",
         )
         self.instance_profile = IamInstanceProfile(self, "instance-profile", role=self.role.role.name)
-        if self.cluster.has_standalone_workers and self._scaling:
+        if self.cluster.has_workers and self._scaling:
             self.role._add_optional_policy(  # noqa: SLF001
                 "report-health",
                 admission_statement(self, self.cluster.name),
@@ -304,7 +304,7 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
         cluster = self.cluster
         user_data = add_user_data(self, "worker-user-data", for_role(self._machine, cluster, "worker"))
         programs = self._program_documents
-        if programs and cluster.has_standalone_workers:
+        if programs:
             programs = add_program_documents(Construct(self, "standalone"), cluster, "worker")
         self.launch_template = launch_template = add_launch_template(
             self,
@@ -335,7 +335,7 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
             # Load balancer checks would replace every worker while the cluster has no quorum.
             health_check_type="EC2",
             default_instance_warmup=START_SECONDS,
-            instance_refresh={"strategy": "Rolling", "preferences": refresh_preferences(cluster)},
+            instance_refresh={"strategy": "Rolling", "preferences": refresh_preferences()},
             wait_for_capacity_timeout="0",
             # The number of workers changes at run time, and Terraform must not reset it.
             lifecycle=TerraformResourceLifecycle(ignore_changes=["desired_capacity"]),
@@ -362,7 +362,7 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
             target_tracking_configuration={
                 "target_value": scaling.cpu_target_percent,
                 "customized_metric_specification": scaling_metric(
-                    self.cluster, self.core_metrics, metric, scaling.cpu_target_percent
+                    self.core_metrics, metric, scaling.cpu_target_percent
                 ),
             },
         )

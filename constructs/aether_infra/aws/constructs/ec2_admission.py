@@ -45,10 +45,8 @@ def admission_statement(scope: Construct, name: str) -> Statement:
     )
 
 
-def refresh_preferences(cluster: AetherCluster) -> dict[str, int | str]:
+def refresh_preferences() -> dict[str, int | str]:
     """Launch each new worker before terminating an old one. Larger batches make up for the long warm-up."""
-    if not cluster.has_standalone_workers:
-        return {"min_healthy_percentage": 100, "max_healthy_percentage": 110}
     return {
         "min_healthy_percentage": 100,
         "max_healthy_percentage": 125,

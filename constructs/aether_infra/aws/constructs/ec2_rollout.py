@@ -32,7 +32,7 @@ from aether_infra.cluster.machine import (
     update_script,
 )
 from aether_infra.cluster.scripts import render_template
-from aether_infra.cluster.start_command import stored_start_command
+from aether_infra.cluster.start_command import vm_start_command
 from aether_infra.cluster.tags import CLUSTER, NODE_ID, Role
 from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.scripts import add_lines
@@ -214,7 +214,7 @@ def add_program_documents(scope: Construct, cluster: AetherCluster, role: Role) 
 
 
 def _programs_config(cluster: AetherCluster, role: Role) -> str:
-    return files_config(list_programs(stored_start_command(cluster, role)))
+    return files_config(list_programs(vm_start_command(cluster, role)))
 
 
 def add_worker_document(
@@ -234,7 +234,7 @@ def add_worker_document(
         content=_document_content(scope, cluster, "worker", user_data, programs),
         lifecycle=TerraformResourceLifecycle(create_before_destroy=True),
     )
-    admission = admission_script(cluster, region(scope)) if cluster.has_standalone_workers else ""
+    admission = admission_script(cluster, region(scope))
     return encode_base64(worker_user_data(document.name, region(scope), admission))
 
 

@@ -161,8 +161,7 @@ class Manager(ManagerConstruct):
         if isinstance(nodes.network, ExistingNetwork):
             group._allow_dns(nodes.network._dns_servers)  # noqa: SLF001
         group.allow_to(nodes.access.security_group, port=nodes.cluster.ports.management)
-        if nodes.cluster.has_standalone_workers:
-            group.allow_to(nodes.access.security_group, port=nodes.cluster.ports.health)
+        group.allow_to(nodes.access.security_group, port=nodes.cluster.ports.health)
         return group
 
     def _allow_service_calls(self, nodes: FargateCluster | Ec2Cluster) -> None:

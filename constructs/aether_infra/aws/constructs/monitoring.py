@@ -95,7 +95,7 @@ class Alarms(Component):
                 message = f"only {quorum} of {core} core nodes are running: one more failure loses the quorum"
                 add("majority-at-risk", message, quorum + 1, 3)
             self._add_quorum_alarm(core_metrics, _healthy_targets(access))
-            if cluster.has_standalone_workers:
+            if cluster.has_workers:
                 self._add_unhealthy_alarm(core_metrics, _healthy_targets(access))
         if core_metrics and all(metric.name in SHARE_OF_LIMIT for metric in core_metrics.values()):
             self._add_saturation_alarm(core_metrics)
@@ -142,7 +142,7 @@ class Alarms(Component):
         advice = advise_scaling(
             self.cluster.core_nodes,
             self.cluster.release.dialect,
-            standalone=self.cluster.workers_add_capacity,
+            has_workers=self.cluster.has_workers,
         )
         metrics = {node: _share_of_limit(each) for node, each in core_metrics.items()}
         average = CloudwatchMetricAlarmMetricQuery(
@@ -325,15 +325,13 @@ def _average(node_ids: Iterable[str]) -> str:
 
 
 def scaling_metric(
-    cluster: AetherCluster, core_metrics: Mapping[str, Metric], workers: Metric, target_percent: int
+    core_metrics: Mapping[str, Metric], workers: Metric, target_percent: int
 ) -> dict[str, Any]:
-    """A scaling policy's `customized_metric_specification`. It includes the core nodes if workers can relieve them."""
-    metrics = {**(core_metrics if cluster.workers_add_capacity else {}), "workers": workers}
+    """A scaling policy's `customized_metric_specification`. It includes the core nodes, which workers relieve."""
+    metrics = {**core_metrics, "workers": workers}
     queries = [_query_for_policy(name, metric, "Average") for name, metric in metrics.items()]
-    expression = _average(metrics)
-    if cluster.has_standalone_workers:
-        queries.append(_query_for_policy("all_workers", workers, "Sum"))
-        expression = _demand_for_workers(list(core_metrics), target_percent)
+    queries.append(_query_for_policy("all_workers", workers, "Sum"))
+    expression = _demand_for_workers(list(core_metrics), target_percent)
     return {"metrics": [*queries, {"id": "average", "expression": expression, "returnData": True}]}
 
 

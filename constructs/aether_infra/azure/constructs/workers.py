@@ -222,9 +222,7 @@ class Workers:
                 "grace_period": _minutes(START_SECONDS),
                 "action": "Replace",
             },
-            termination_notification=NOTIFICATION
-            if cluster.has_standalone_workers and not self.spot
-            else None,
+            termination_notification=None if self.spot else NOTIFICATION,
             priority="Spot" if self.spot else None,
             eviction_policy="Delete" if self.spot else None,
             lifecycle=TerraformResourceLifecycle(
@@ -251,7 +249,7 @@ class Workers:
         ) -> dict[str, Any]:
             scale_out = operator == "GreaterThan"
             cooldown = scaling.scale_out_cooldown_seconds if scale_out else scaling.scale_in_cooldown_seconds
-            if scale_out and self.cluster.has_standalone_workers:
+            if scale_out:
                 cooldown += WARM_UP_SECONDS
             return {
                 "metricTrigger": {
@@ -274,19 +272,16 @@ class Workers:
 
         cluster = self.cluster
         target = scaling.cpu_target_percent
-        machines = [workers.id]
-        surges = []
-        if cluster.workers_add_capacity:  # An empty scale set reports no metrics.
-            machines += core_ids[:WATCHED_CORE_NODES]
-            # Of the rules that match, Azure follows the one that adds the most. Source:
-            # https://learn.microsoft.com/azure/monitoring-and-diagnostics/monitoring-understanding-autoscale-settings
-            high = (target + 100) // 2
-            surges = [
-                rule(workers.id, "GreaterThan", high, growth_percent(target), "PercentChangeCount"),
-                rule(core_ids[0], "GreaterThan", high, growth_step(cluster, target)),
-            ]
-        # Azure scales in only if all of these are idle. Otherwise, a busy core node would add the worker again.
-        idle = machines if cluster.has_standalone_workers else [workers.id]
+        # An empty scale set reports no metrics, so the core nodes count too. Azure scales in only if all of these are
+        # idle. Otherwise, a busy core node would add the worker again.
+        machines = [workers.id, *core_ids[:WATCHED_CORE_NODES]]
+        # Of the rules that match, Azure follows the one that adds the most. Source:
+        # https://learn.microsoft.com/azure/monitoring-and-diagnostics/monitoring-understanding-autoscale-settings
+        high = (target + 100) // 2
+        surges = [
+            rule(workers.id, "GreaterThan", high, growth_percent(target), "PercentChangeCount"),
+            rule(core_ids[0], "GreaterThan", high, growth_step(cluster, target)),
+        ]
         MonitorAutoscaleSetting(
             self.scope,
             "autoscaler",
@@ -303,7 +298,7 @@ class Workers:
                     rule=[
                         *(rule(machine, "GreaterThan", target) for machine in machines),
                         *surges,
-                        *(rule(machine, "LessThan", target // 2) for machine in idle),
+                        *(rule(machine, "LessThan", target // 2) for machine in machines),
                     ],
                 )
             ],

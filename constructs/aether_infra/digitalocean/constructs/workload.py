@@ -50,7 +50,7 @@ class DigitaloceanWorkload(WorkloadStack[DigitaloceanConfig]):
                 node_port=NODE_PORTS[port],
             )
         # DOKS does not include a metrics server.
-        if self.section.metrics_server and self.cluster.can_grow and not self.managed:
+        if self.section.metrics_server and self.cluster.has_workers and not self.managed:
             MetricsServer(self, "metrics-server", pod=on_pool(SYSTEM_POOL))
         self.add_manager(self.workload, pod=self._pull_secrets(config.cloud.manager.image or ""))
 

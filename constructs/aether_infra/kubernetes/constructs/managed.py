@@ -57,7 +57,7 @@ def plan_node_pools(
         # The on-demand pool keeps room for the workers, so that they can move between the two pools.
         sizes[NODE_POOL] = (cluster.core_nodes, cluster.node_limit)
         sizes[SPOT_POOL] = (cluster.min_workers, cluster.max_workers)
-    if protect and cluster.can_grow:
+    if protect and cluster.pools_can_grow:
         _guard_spot_pool(owner, spot=spot)
     return [PoolSpec(cluster.name, name, *size) for name, size in sizes.items()]
 

@@ -201,8 +201,7 @@ class Manager(ManagerConstruct):
         callers = [{"pod_selector": {}}, *({"ip_block": {"cidr": cidr}} for cidr in self._allowed_cidrs)]
         nodes = {"pod_selector": {"match_labels": node_labels(cluster.name)}}
         node_ports = mesh.list_ports(cluster.ports.management)
-        if cluster.has_standalone_workers:
-            node_ports.append({"port": str(cluster.ports.health)})
+        node_ports.append({"port": str(cluster.ports.health)})
         return self._add(
             "network-policy",
             "network_policy_v1",

@@ -10,7 +10,7 @@ from constructs import Construct
 
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.node_settings import DATA_PATH
-from aether_infra.cluster.start_command import is_standalone, pod_command, supervisor_source
+from aether_infra.cluster.start_command import pod_command, supervisor_source
 from aether_infra.cluster.tags import POOL_LABEL, Role, node_tags
 from aether_infra.kubernetes.constructs.blocks import merge_blocks
 from aether_infra.kubernetes.constructs.node_secrets import NodeSecrets
@@ -73,7 +73,7 @@ class NodePods:
         metadata = self._metadata(role)
         defaults = self._spec(role)
         # Our node pools have room for one VM per node. A worker that shared a VM would add no vCPUs.
-        if is_standalone(self.cluster, role) and POOL_LABEL in ((pod or {}).get("node_selector") or {}):
+        if role == "worker" and POOL_LABEL in ((pod or {}).get("node_selector") or {}):
             defaults["affinity"] = _one_per_host({"match_labels": node_labels(self.cluster.name)})
         if Placement(pod, metadata["labels"], self.namespace).has_anti_affinity:
             defaults["affinity"] = None
@@ -140,7 +140,7 @@ class NodePods:
         health = cluster.health
         ports = cluster.ports
         # Services select the port by its name, and skip a pod that lacks it.
-        management = "own-management" if is_standalone(cluster, role) else "management"
+        management = "own-management" if role == "worker" else "management"
         return {
             "name": NODE_CONTAINER,
             "image": self.image,

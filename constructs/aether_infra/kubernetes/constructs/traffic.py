@@ -58,7 +58,7 @@ def describe_external_service(
     if port == "application":
         selector[SERVING_LABEL] = "true"
         default_port = 80
-    elif cluster.has_standalone_workers:
+    else:  # A worker would accept a deployment for itself alone.
         selector = node_labels(cluster.name, "core")
     ports = {"name": port, "port": service_port or default_port, "target_port": port, "node_port": node_port}
     spec: dict[str, Any] = {"type": type_, "selector": selector, "port": [ports]}

@@ -39,9 +39,7 @@ def add_workers(
     """Add the workers' Deployment. The runtime manager, if enabled, uses it only as a pod template."""
     # Enabling the manager makes it adopt the running pods. Disabling it replaces the Deployment.
     scaling = DataResource(scope, "worker-scaling", input={"by": "autoscaler" if autoscaler else "manager"})
-    # Without workers, nothing else would scale the Deployment to zero.
-    scaled = ["spec[0].replicas"] if cluster.max_workers else []
-    lifecycle: dict[str, Any] = {"ignore_changes": [*scaled, *FOREIGN_ANNOTATIONS]}
+    lifecycle: dict[str, Any] = {"ignore_changes": ["spec[0].replicas", *FOREIGN_ANNOTATIONS]}
     if autoscaler:
         lifecycle["replace_triggered_by"] = [resource_address(scaling)]
     return add(
@@ -108,7 +106,7 @@ def add_autoscaler(
     target = {"type": "AverageValue", "average_value": f"{cpu_target_millicores}m"}
     period = min(max(scale_out_seconds, 1), 1800)  # the range that Kubernetes accepts
     scale_up = {
-        "stabilization_window_seconds": WARM_UP_SECONDS if cluster.has_standalone_workers else 0,
+        "stabilization_window_seconds": WARM_UP_SECONDS,
         "select_policy": "Max",
         "policy": [
             {"type": "Percent", "value": 100, "period_seconds": period},
