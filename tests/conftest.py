@@ -16,7 +16,6 @@ from hypothesis import HealthCheck, find, settings, strategies
 from provider_mirror import FAST_PLUGINS, use_wrapped_mirrors
 from synthesis import CACHE_VARIABLE, synthesized_stacks  # imports aether_infra before cdktf, which is faster
 
-from aether_infra.compat.legacy_state import GUARD_NAME
 from aether_infra.remote import executables
 
 # Every run uses the same examples, regardless of load. `--hypothesis-profile=search` tries new ones.
@@ -67,8 +66,8 @@ def synthesize() -> Callable[[str | Path], dict[str, Any]]:
 
 
 def _without_metadata(item: dict[str, Any]) -> dict[str, Any]:
-    """Remove cdktf's metadata and the guard against legacy states."""
-    return {name: value for name, value in item.items() if name not in {"//", GUARD_NAME}}
+    """Remove cdktf's metadata."""
+    return {name: value for name, value in item.items() if name != "//"}
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:

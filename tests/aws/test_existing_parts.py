@@ -21,7 +21,6 @@ from aether_infra.aws.config import AwsConfig
 from aether_infra.aws.remote.preflight import AwsPreflight
 from aether_infra.cli.main import run
 from aether_infra.clouds import load_config_text
-from aether_infra.compat.legacy_state import GUARD_NAME
 from aether_infra.review.changes import review_change
 from aether_infra.review.finding import Finding
 
@@ -395,7 +394,7 @@ def test_each_key_configures_the_part_that_is_printed_for_it(
     assert print_requirements(config, tmp_path, capsys).items() == list_parts(KEYS).items()
     stack = synthesize(config).document
     names = [name for type_ in filter(MANAGED.match, stack["resource"]) for name in stack["resource"][type_]]
-    assert names == [GUARD_NAME], "it has no instances"
+    assert names == []
     assert re.fullmatch(
         r"210987654321\.dkr\.ecr\.eu-west-1\..+/platform/shop", stack["output"]["registry_url"]["value"]
     )

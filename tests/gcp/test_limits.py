@@ -13,7 +13,6 @@ from typing import Any, Final
 import pytest
 from jsonschema import Draft202012Validator
 
-from aether_infra.compat.legacy_state import LEGACY_RESOURCES
 
 
 def like(pattern: str) -> dict[str, Any]:
@@ -98,12 +97,6 @@ def problems(stack: dict[str, Any]) -> Iterator[str]:
 @pytest.mark.further
 def test_google_accepts_every_argument(stacks: dict[str, Any]) -> None:
     assert list(problems(stacks["gcp"])) == []
-
-
-def test_the_legacy_state_guard_has_valid_arguments() -> None:
-    """The provider validates the arguments even though the resource has no instances."""
-    type_, name, arguments = LEGACY_RESOURCES["gcp"]
-    assert list(problems({"resource": {type_: {name: dict(arguments)}}})) == []
 
 
 @pytest.mark.parametrize(

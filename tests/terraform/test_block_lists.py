@@ -7,7 +7,6 @@ from cdktf import App, TerraformElement, TerraformStack, Testing
 
 from aether_infra import move_construct
 from aether_infra.terraform.builtin import DataResource, Moved
-from aether_infra.terraform.compat_legacy_guard import guard_legacy_state
 from aether_infra.terraform.moves import Forgotten
 from aether_infra.terraform.protection import add_protection
 
@@ -27,7 +26,6 @@ OURS = {
     "moved": lambda stack: Moved(DataResource(stack, "new"), "terraform_data.old"),
     "renamed": rename,
     "protected": lambda stack: add_protection(DataResource(stack, "database")),
-    "guarded": lambda stack: guard_legacy_state(stack, "aws"),
 }
 
 

@@ -23,7 +23,6 @@ from real_terraform import find_mirror
 
 from aether_infra.cli.bundled import list_reference_files, read_demo
 from aether_infra.clouds import CLOUDS, load_config
-from aether_infra.compat.legacy_state import GUARD_NAME
 from aether_infra.review.predict import predict_plans
 from aether_infra.synth import synthesize as write_stacks
 from configs import BASIC_EXAMPLES, CONFIGS, weekly_except
@@ -111,7 +110,7 @@ def test_the_clusters_are_the_same(
 def find_differences(old: Any, new: Any, *path: str) -> Iterator[str]:
     """Yield the path of each difference between two stacks, ignoring the toolkits' metadata."""
     if isinstance(old, dict) and isinstance(new, dict):
-        for name in {*old, *new} - {"//", GUARD_NAME}:
+        for name in {*old, *new} - {"//"}:
             yield from find_differences(old.get(name), new.get(name), *path, name)
     elif old != new:
         yield ".".join(path[1:])
