@@ -16,7 +16,7 @@ from aether_infra.clouds import CLOUDS
 PACKAGE = Path(aether_infra.__file__).parent
 EXEMPT = {
     "bindgen/__main__.py",  # its help text has an example
-    "review/compat_unrecorded_roles.py",  # it has the addresses in old states
+    "review/stored_roles.py",  # it has the addresses in old states
     "compat/legacy_state.py",  # it describes old states, which a new cloud does not have
 }
 

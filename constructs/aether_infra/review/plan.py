@@ -20,8 +20,8 @@ from aether_infra.cluster.resource_types import provider_arguments
 from aether_infra.config.problems import walk
 from aether_infra.config.summary import SUMMARY_OUTPUT, Summary
 from aether_infra.errors import ConfigError, Problem
-from aether_infra.review.compat_unrecorded_roles import infer_role
 from aether_infra.review.documents import Block
+from aether_infra.review.stored_roles import infer_role
 
 UNKNOWN: Final = "(known after apply)"
 PROTECTED: Final = 'terraform_data.protected["'

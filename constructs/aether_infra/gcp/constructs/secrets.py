@@ -14,8 +14,8 @@ from constructs import Construct
 
 from aether_infra.cluster.api_keys import CLIENT_KEY, missing_variables
 from aether_infra.cluster.secrets_script import secrets_script
-from aether_infra.gcp.constructs.compat_secret_bindings import forget_binding, move_binding
 from aether_infra.gcp.constructs.owned_bindings import add_owned_binding
+from aether_infra.gcp.constructs.stored_secret_bindings import forget_binding, move_binding
 from aether_infra.terraform.stable_id import stable_id
 from aether_infra.terraform.strings import to_token
 from aether_infra.terraform.unknown_maps import split_map
