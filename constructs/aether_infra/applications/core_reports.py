@@ -16,7 +16,7 @@ from aether_infra.applications.desired import Record, SharedState
 from aether_infra.remote.management_api import ApiError, ManagementApi
 
 START_SECONDS: Final = 180
-"""By then, a node is in the load balancer or reports `not-serving`. Supervisors before 0.11.0 never confirm a start."""
+"""By then, a node is in the load balancer or reports `not-serving`."""
 REPORT_SECONDS: Final = 120
 """A supervisor confirms its problems about once a minute, with its test write and in its log."""
 

@@ -173,6 +173,13 @@ class Blueprint:
     """Number of instances by artifact."""
     files: Mapping[str, bytes]
     """The files of its JAR."""
+    path: Path | None = field(default=None, eq=False)
+    """The file that the user has given; None if it comes from a repository or a backup."""
+
+    @property
+    def name(self) -> str:
+        """Its file for messages, or else its id."""
+        return str(self.path or self.id)
 
     @property
     def datasources(self) -> set[str]:
@@ -238,7 +245,7 @@ def read_files(paths: Sequence[Path]) -> tuple[Blueprint, list[Slice]]:
         try:
             files = _unzip(path) if path.suffix == ".jar" else {BLUEPRINT: read_text(path).encode()}
             if BLUEPRINT in files:
-                blueprints[path] = _parse_blueprint(files)
+                blueprints[path] = evolve(_parse_blueprint(files), path=path)
             else:
                 slices.append(_parse_slice(path, files, path.read_bytes()))
         except ConfigError as error:

@@ -24,7 +24,7 @@ from aether_infra.remote.membership import read_membership
 REWRITE_SECONDS: Final = 5
 """A node can miss the write of a record, or apply an earlier one again."""
 KEEPER_SETTING: Final = "infra.keeper"
-"""How Aether lists `$AETHER_INFRA_KEEPER` (EnvironmentConfigSource.java), which supervisors set since 0.11.0."""
+"""How Aether lists `$AETHER_INFRA_KEEPER` (EnvironmentConfigSource.java), which the supervisor sets."""
 
 
 def is_restored(api: ManagementApi, state: SharedState, nodes: Membership) -> bool:

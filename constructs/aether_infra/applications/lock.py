@@ -3,7 +3,7 @@
 Aether has no compare-and-set. A client writes a unique key, and holds the lock if it then sees that key and no
 other: consensus orders the writes, so of two clients at least one sees the other.
 
-The value is `PURPOSE STAMP SECONDS [COPY]`. A core node that lacks the temporary copy COPY leaves the load balancer.
+The value is `hold STAMP SECONDS [COPY]`. A core node that lacks the temporary copy COPY leaves the load balancer.
 
 A key expires if its value has not changed for SECONDS, and whoever notices that deletes it. Each observer uses its own
 clock. A late renewal can create the deleted key again, so the observer first writes the key's name to the key
@@ -20,7 +20,7 @@ from typing import Final, Self
 
 from aether_infra.applications.desired import SharedState, delete_key, write_key
 from aether_infra.applications.failover import RETRY_SECONDS, FailoverApi, NoCoreNodeError
-from aether_infra.cluster.protocol import DRAIN_WORKERS, KEY_PREFIX, MAX_LOCK_SECONDS, Key
+from aether_infra.cluster.protocol import KEY_PREFIX, MAX_LOCK_SECONDS, Key
 from aether_infra.errors import CommandError
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ApiError, ManagementApi
@@ -50,7 +50,6 @@ class ApplicationLock:
         self._longest_delay = 0.0
         self._copy = ""
         self._key = ""
-        self.is_draining = False
         self._renewed_at = 0.0
         self._expires_at = 0.0
         self._expired_before = ""
@@ -81,12 +80,6 @@ class ApplicationLock:
         with suppress(ApiError, NoCoreNodeError):  # it expires
             delete_key(self._api.within(RELEASE_SECONDS), self._key)
 
-    def drain_workers(self) -> None:
-        """Ask the workers to leave the load balancer until the lock is released."""
-        self.check()
-        self.is_draining = True
-        self._announce()
-
     def require_copy(self, name: str) -> None:
         """From the next renewal on, ask the core nodes that lack a temporary copy to leave the load balancer."""
         self._copy = name
@@ -95,7 +88,7 @@ class ApplicationLock:
         """Let the nodes take over soon if the command dies, because its application is about to be down."""
         self.check()
         self._min_seconds = EXPIRY_SECONDS
-        self._announce()
+        self._extend(self._api.within(MAX_LOCK_SECONDS))
 
     def lengthen(self) -> None:
         """Undo `shorten`, from the next renewal on."""
@@ -127,9 +120,6 @@ class ApplicationLock:
             self._is_lost = True
         self.check()
         return state
-
-    def _announce(self) -> None:
-        self._extend(self._api.within(MAX_LOCK_SECONDS))
 
     def _extend(self, api: ManagementApi) -> None:
         term = self._write(api)
@@ -196,8 +186,7 @@ class ApplicationLock:
         lifetime = self._lifetime
         # A shorter lifetime can take effect although the write gets no response.
         self._expires_at = min(self._expires_at, sent_at + lifetime)
-        purpose = DRAIN_WORKERS if self.is_draining else "hold"
-        value = f"{purpose} {time.time():.1f} {lifetime} {self._copy}"
+        value = f"hold {time.time():.1f} {lifetime} {self._copy}"
         write_key(api, self._key, value.rstrip(), self._write_seconds)
         return sent_at, sent_at + lifetime
 

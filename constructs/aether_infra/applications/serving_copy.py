@@ -63,9 +63,7 @@ class ServingCopy:
 
     def is_served_by(self, version: Version) -> bool:
         """Whether a version that has been started soon serves on every node."""
-        # With forwarding workers, the leader cannot take over the wait.
-        is_patient = self._session.lock.is_draining
-        return not self._wait_until_served(version.slices, RETURN_SECONDS, is_patient=is_patient)
+        return not self._wait_until_served(version.slices, RETURN_SECONDS, is_patient=False)
 
     def find_unload_risk(self, version: Version) -> str:
         """Say why Aether may yet unload an instance that serves; empty if it will not.
@@ -118,7 +116,6 @@ class ServingCopy:
         """Return the nodes that lack the copy, and may still get traffic.
 
         A node confirms that it fails its health check by reporting the copy as inactive: see `assess-instances.awk`.
-        Supervisors before 0.12.0 never do.
         """
         self._session.extend_deadline(2 * seconds)
         clock = Patience(self._session)

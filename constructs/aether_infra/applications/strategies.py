@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -67,9 +66,6 @@ class UpdateStrategy(Protocol):
     def prepare(self, change: Replacement) -> Switch:
         """Do everything that is possible before the instances change, including the plan for the way back."""
 
-    def before_stop(self, version: Version) -> None:
-        """Protect the other applications from the stop of a version."""
-
     def clean_up(self, version: Version) -> None:
         """Remove what the other versions have left, once this one is recorded."""
 
@@ -109,9 +105,6 @@ class InPlace:
     def prepare(self, change: Replacement) -> Switch:
         """Nothing needs to be uploaded."""
         return partial(self._switch, change)
-
-    def before_stop(self, version: Version) -> None:
-        """A stop does not affect other applications."""
 
     def clean_up(self, version: Version) -> None:
         """Delete the other versions' blueprints, which Aether keeps."""
@@ -175,11 +168,6 @@ class StopThenStart:
         way_back = self.plan(change.old, migrates=False)
         return partial(self._switch, change, copy, steps, way_back)
 
-    def before_stop(self, version: Version) -> None:
-        """Take the forwarding workers out of the load balancer, if another application needs them."""
-        if self._ledger.record.current.keys() - {base_of(version.id)}:
-            self._drain_workers()
-
     def clean_up(self, version: Version) -> None:
         """The stop has deleted the old blueprint."""
 
@@ -203,9 +191,6 @@ class StopThenStart:
 
     def _start_copy(self, copy: Package, change: Replacement) -> ServingCopy:
         """The copy has a timeout of its own, so that it takes no time from the update."""
-        # Even a copy that fails is stopped. A timeout that is too short for the drain must still work.
-        if self._session.api.deadline - time.monotonic() > 2 * self._drain_seconds:
-            self._drain_workers()
         self._session.extend_deadline()
         report("A temporary copy of the new version serves during the update")
         for artifact, content in copy.jars.items():
@@ -241,16 +226,15 @@ class StopThenStart:
         with suppress(AetherInfraError):  # The new version is recorded, so the command has succeeded.
             if serving_copy.is_served_by(new):
                 risk = serving_copy.find_unload_risk(new)
-        # Forwarding workers are out of the load balancer only while the lock is held.
         # A local node loses no write that Aether could repeat, and has no supervisor that would stop the copy.
-        if not risk or self._session.lock.is_draining or self._ledger.nodes.is_local:
+        if not risk or self._ledger.nodes.is_local:
             self._stop_copy(serving_copy.copy)
         else:
             report(f"The copy stays for a few minutes, because {risk}. The nodes then stop the copy")
             self._session.extend_deadline()
 
     def _offer_copy(self, version: Version, copy: Copy | None) -> None:
-        """Tell the standalone workers whether to use a copy when they switch to a version."""
+        """Tell the workers whether to use a copy when they switch to a version."""
         name = base_of(version.id)
         if copy:
             value = describe_copy(version, copy.package.version, subscribes=copy.subscribes)
@@ -261,20 +245,6 @@ class StopThenStart:
     @property
     def _drain_seconds(self) -> int:
         return max((each.drain_seconds for each in self._ledger.state.reports.values()), default=0)
-
-    def _drain_workers(self) -> None:
-        """Forwarding workers lose all routes when any instance stops, and restart to get them back."""
-        lock = self._session.lock
-        seconds = self._drain_seconds
-        if lock.is_draining or not (self._ledger.nodes.workers and seconds):
-            return
-        report(f"Waiting {seconds} s until the workers have left the load balancer")
-        lock.drain_workers()
-        until: float | None = None
-        for now in self._session.poll("the workers are still leaving the load balancer"):
-            until = until or now + seconds
-            if now >= until:
-                return
 
     def _switch(
         self,
@@ -288,7 +258,6 @@ class StopThenStart:
         new = change.new.version
         if change.is_old_serving:
             self._migrate(change)
-        self.before_stop(old)
         self._ledger.check_writable()
         serving_copy = self._start_copy(copy.package, change) if copy else None
         if serving_copy:
@@ -302,16 +271,12 @@ class StopThenStart:
         undo.append(partial(_start_again, self._session, self._ledger, way_back, start_seconds))
         stop_copies(self._session, old, keep=serving_copy.copy if serving_copy else None)
         self._rollout.stop(old)
-        undo.append(partial(self._stop, new))
+        undo.append(partial(self._rollout.stop, new))
         self._rollout.start(steps, start_seconds)
         self._session.end_downtime()
         self._rollout.settle(steps[-1], stopped=old.slices)
         self._offer_copy(new, copy)
         return partial(self._finish, serving_copy, new) if serving_copy else None
-
-    def _stop(self, version: Version) -> None:
-        self.before_stop(version)
-        self._rollout.stop(version)
 
     def _migrate(self, change: Replacement) -> None:
         """Run the new migrations on behalf of the version that serves, and wait for those of other applications."""

@@ -3,7 +3,7 @@
 A node responds from any of its own instances that has the route. To Aether, the copy is another application, so no
 version is replaced in place. The supervisors know a copy by its name: see `cluster/protocol.py`.
 
-Standalone workers switch later, with the same copy. They find it in the key `copy.GROUP:NAME`, whose first field lists
+Workers switch later, with the same copy. They find it in the key `copy.GROUP:NAME`, whose first field lists
 the slices from which it was made:
 
     [service] ARTIFACT SHA1 ...;ID ARTIFACT STAGE SHA1;...

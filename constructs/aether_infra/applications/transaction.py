@@ -15,6 +15,7 @@ from aether_infra.applications import observed, responses
 from aether_infra.applications.attempt import Step
 from aether_infra.applications.desired import Record, SharedState, Version
 from aether_infra.applications.failover import FailoverApi, NoCoreNodeError, find_peers
+from aether_infra.applications.forwarding_workers import reject_forwarding_workers
 from aether_infra.applications.jars import Blueprint, Slice, base_of
 from aether_infra.applications.ledger import Ledger
 from aether_infra.applications.lock import SERVING_EXPIRY_SECONDS, ApplicationLock, LockLostError
@@ -63,8 +64,10 @@ def begin(
         stop_first: whether an update does without a temporary copy.
     """
     api = api.within(timeout_seconds)
-    if not read_membership(api).leader:
+    nodes = read_membership(api)
+    if not nodes.leader:
         raise CommandError("the cluster has no leader, so it cannot accept changes: see aether-infra status")
+    reject_forwarding_workers(nodes)
     peers = find_peers(api.url, SharedState.read(api).addresses)
     api = FailoverApi.wrap(api, find_others or (lambda: peers))
     with _lock_restored(api, timeout_seconds) as lock:
@@ -118,7 +121,7 @@ class Transaction:
 
     @property
     def workers(self) -> Iterable[str]:
-        """The ids of the standalone workers that had a report before the change."""
+        """The ids of the workers that had a report before the change."""
         return self._ledger.state.workers.keys()
 
     @property
@@ -165,7 +168,6 @@ class Transaction:
         """Delete an application. Once the record is saved, the nodes complete an interrupted deletion."""
         version = self.record.current[name]
         self._ledger.check_writable()
-        self._strategy.before_stop(version)
         self._ledger.mark_unapplied()
         try:
             self._ledger.commit(self.record.replace(name, None, None))
@@ -274,16 +276,12 @@ class Transaction:
 
     def _start_first(self, version: Version, steps: Sequence[Step], undo: UndoStack) -> None:
         self._ledger.mark_replacing(version)
-        undo.append(partial(self._stop, version))
+        undo.append(partial(self._rollout.stop, version))
         self._start(steps)
 
     def _start(self, steps: Sequence[Step]) -> None:
         self._rollout.start(steps)
         self._rollout.settle(steps[-1])
-
-    def _stop(self, version: Version) -> None:
-        self._strategy.before_stop(version)
-        self._rollout.stop(version)
 
     def _undo(self, old: Package | None, new: Package, undo: UndoStack) -> str:
         """Restore the record, the JARs and the instances, in that order. Return a message with the outcome."""

@@ -1,4 +1,4 @@
-"""Wait until the standalone workers have followed a change of the applications."""
+"""Wait until the workers have followed a change of the applications."""
 
 from __future__ import annotations
 

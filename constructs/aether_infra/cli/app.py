@@ -40,6 +40,7 @@ from aether_infra.remote.tunnels import LOOPBACK
 
 NUMBERS: Final = frozenset({"Integer", "int", "Long", "long", "BigDecimal"})
 """Types of path parameters that need a number in the example request."""
+WRITE_ROLES: Final = (Permission.ADMIN,)
 
 
 @click.group("app")
@@ -134,7 +135,7 @@ def deploy(
     versions serve for a moment. If the new version does not start, the old one keeps serving and the exit code is 1.
     """
     blueprint, slices = read_files(paths)
-    with open_cluster(target, url, timeout) as connection:
+    with connect(target, url, WRITE_ROLES, timeout) as connection:
         options = ReleaseOptions(
             timeout_seconds=timeout,
             start_seconds=choose_start_seconds(timeout, start_timeout),
@@ -168,17 +169,6 @@ def _print_release(
             echo(f"While `{shlex.join(['aether-infra', 'tunnel', *target.arguments])}` runs:")
             address = f"http://127.0.0.1:{cluster.application_port}"
         echo(f'curl -H "X-API-Key: $({key_command})" {shlex.quote(address + example)}')
-
-
-@contextmanager
-def open_cluster(
-    target: Target, url: str | None, timeout_seconds: float, roles: Sequence[Permission] = (Permission.ADMIN,)
-) -> Iterator[Connection]:
-    """Connect to a cluster whose release has blueprints."""
-    with connect(target, url, roles, timeout_seconds) as connection:
-        if not connection.api.routes.blueprints:
-            raise CommandError("Aether 0.8 has a different API for applications: use its own CLI")
-        yield connection
 
 
 @contextmanager
@@ -249,13 +239,13 @@ def roll_back(
     A second rollback undoes the first. Database migrations are not reverted.
     """
     with (
-        open_cluster(target, url, timeout) as connection,
+        connect(target, url, WRITE_ROLES, timeout) as connection,
         lock(
             connection, timeout, choose_start_seconds(timeout, start_timeout), stop_first=stop_first
         ) as transaction,
     ):
         name = find_application(transaction.record, name)
-        bug_checks.warn_before_rollback(transaction.api, transaction.record, name)
+        bug_checks.warn_before_rollback(transaction.api, transaction.record, name, connection.cluster)
         application = transaction.roll_back(name)
     echo(f"{application.name} runs {', '.join(each.artifact for each in application.slices)}")
 
@@ -280,7 +270,7 @@ def list_applications(target: Target, url: str | None, *, as_json: bool) -> None
 
     The exit code is 1 if any slice lacks an instance.
     """
-    with open_cluster(target, url, timeout_seconds=60, roles=READ_ROLES) as connection:
+    with connect(target, url, READ_ROLES, timeout_seconds=60) as connection:
         core_nodes = len(read_membership(connection.api).core)
         record = read_record(connection)
         applications = describe(connection.api, record, core_nodes)
@@ -324,7 +314,7 @@ def delete(name: str, target: Target, url: str | None, timeout: float, *, yes: b
     """Delete an application. `aether-infra app list` shows the names."""
     if not yes and not sys.stdin.isatty():
         raise click.UsageError("cannot ask for confirmation without a terminal: add --yes")
-    with open_cluster(target, url, timeout) as connection:
+    with connect(target, url, WRITE_ROLES, timeout) as connection:
         name = find_application(read_record(connection), name)
         if not yes:
             access = connection.access

@@ -22,21 +22,22 @@ from aether_infra.applications.desired import Version
 from aether_infra.applications.packaging.new_nodes import wait_for_new_nodes
 from aether_infra.applications.transaction import Transaction, wait_for_election
 from aether_infra.cli.app import (
+    WRITE_ROLES,
     choose_start_seconds,
     lock,
-    open_cluster,
     read_record,
     start_timeout_option,
     stop_first_option,
     timeout_option,
 )
-from aether_infra.cli.connection import Connection, url_option
+from aether_infra.cli.connection import Connection, connect, url_option
 from aether_infra.cli.options import yes_option
 from aether_infra.cli.target import Target, target_options
 from aether_infra.cli.terminal import echo, print_table
 from aether_infra.errors import AetherInfraError, CommandError, UsageError
 from aether_infra.operations.connection import READ_ROLES
 from aether_infra.progress import printable, report
+from aether_infra.remote.deployment import DeployedCluster
 
 RESTORED = "restored"
 STANDARD_STREAM = "-"
@@ -61,7 +62,7 @@ def back_up(path: str, target: Target, url: str | None, timeout: float) -> None:
     `aether-infra docs recover`.
     """
     _check_destination(path)
-    with open_cluster(target, url, timeout, READ_ROLES) as connection:
+    with connect(target, url, READ_ROLES, timeout) as connection:
         backup = take_backup(connection.api, timeout)
     archive = pack_backup(backup)
     saved = ", ".join(each.id for each in backup.record.current.values())
@@ -134,7 +135,7 @@ def restore_backup(
     start_seconds = choose_start_seconds(timeout, start_timeout)
     wanted = restore.backup.record.current
     results = dict.fromkeys(wanted, "not restored")
-    with open_cluster(target, url, timeout) as connection:
+    with connect(target, url, WRITE_ROLES, timeout) as connection:
         running = read_record(connection).current
         if not yes:
             _confirm(connection, running, wanted)
@@ -144,7 +145,9 @@ def restore_backup(
                 if number:
                     wait_for_election(connection.api)
                 with lock(connection, timeout, start_seconds, stop_first=stop_first) as transaction:
-                    results[name] = _restore_one(restore, transaction, name, running.get(name))
+                    results[name] = _restore_one(
+                        restore, transaction, name, running.get(name), connection.cluster
+                    )
         finally:
             rows = [[wanted[name].id, result] for name, result in results.items()]
             rows += [
@@ -185,14 +188,20 @@ def _confirm(connection: Connection, running: Mapping[str, Version], wanted: Map
     click.confirm(printable(f"In {cluster}, replace {changes}?"), abort=True)
 
 
-def _restore_one(restore: Restore, transaction: Transaction, name: str, confirmed: Version | None) -> str:
+def _restore_one(
+    restore: Restore,
+    transaction: Transaction,
+    name: str,
+    confirmed: Version | None,
+    cluster: DeployedCluster | None,
+) -> str:
     """Return the result for the table. `confirmed` is the version that ran when the command started."""
     current = transaction.record.current.get(name)
     if current and not (confirmed and current.has_content_of(confirmed)):
         return f"not restored: {current.id} was deployed meanwhile"
     report(f"Restoring {name}")
     try:
-        restore.deploy(transaction, name)
+        restore.deploy(transaction, name, cluster)
     except AetherInfraError as error:
         report(f"error: {error}")
         return "failed"

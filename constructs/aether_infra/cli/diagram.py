@@ -93,8 +93,7 @@ def _draw_workers(diagram: Diagram, section: CloudSection, cluster: AetherCluste
     label = describe_workers(cluster)
     if section.uses_spot:
         label += "\non spot capacity"
-    port = cluster.ports.management if cluster.has_workers else cluster.ports.cluster
-    diagram.arrows.append(Arrow(WORKERS, CORE, f"{port}"))
+    diagram.arrows.append(Arrow(WORKERS, CORE, f"{cluster.ports.management}"))
     return [Box("workers", label, section.icons.get(section.compute, ""))]
 
 

@@ -59,7 +59,7 @@ def command(target: Target, name: str | None, since: timedelta, level: str | Non
         sources: dict[str, Source] = {
             "logs": partial(access.logs.read, find_node(access, name) if name else None)
         }
-        if not name and access.cluster.release.dialect.routes.events:
+        if not name:
             sources["events"] = EventSource(access).read
         reader = LogReader(sources, datetime.now(UTC) - since, access.logs.delay)
         selection = LevelFilter(Level[level.upper()] if level else None)

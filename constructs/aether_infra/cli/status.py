@@ -49,7 +49,7 @@ def command(target: Target, url: str | None, outputs: BinaryIO | None) -> None:
     configuration, the key comes from $AETHER_API_KEY. The write check sets one configuration key and needs the
     OPERATOR role. The exit code is 1 if the cluster is unhealthy. If the nodes cannot be reached, it prints the
     state of their tasks, pods or VMs. It also names what the core nodes report, such as overload or a DNS outage, and
-    lists recent restarts with their reasons. Standalone workers are listed with the versions that they run.
+    lists recent restarts with their reasons. Workers are listed with the versions that they run.
     """
     if url is None and outputs:
         url = read_management_url(outputs.read(), outputs.name)

@@ -113,7 +113,7 @@ def forward_applications(
     port = port or cluster.application_port
     is_open = None
     with ExitStack() as stack:
-        if node.role != "manager" and cluster.release.traffic_path:
+        if node.role != "manager":
             try:
                 if is_listening(port):
                     report(f"warning: port {port} is in use. To reach the applications, add --app-port")

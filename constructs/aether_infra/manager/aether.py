@@ -43,7 +43,7 @@ class Health:
     """Core nodes that report readiness and that a quorum is connected to. Readiness alone is not enough, because a
     partitioned node keeps reporting it even after the network has recovered."""
     live: frozenset[str] = frozenset()
-    """Nodes whose process is running, and standalone workers whose supervisor responds."""
+    """Nodes whose process is running, and workers whose supervisor responds."""
     listed: frozenset[str] = frozenset()
     """Nodes that a ready core node lists. The lists can be a minute old, so never rely on them alone."""
     views: Sequence[Membership] = field(default=(), eq=False)
@@ -63,9 +63,9 @@ class Health:
     supports_draining: bool = False
     """Whether a core node can be drained and activated again. In later releases a drain stops the process."""
     supervisors: Mapping[str, SupervisorState] = field(factory=dict)
-    """What the health ports say. They are read only if the cluster may have standalone workers."""
+    """What the health ports say. They are read only if the cluster can have workers."""
     unobserved: frozenset[str] = frozenset()
-    """Live workers that may be standalone, and whose health port does not respond. Nobody knows whether they serve."""
+    """Live workers whose health port does not respond. Nobody knows whether they serve."""
 
     def has_quorum(self, quorum: int) -> bool:
         """Whether at least `quorum` core nodes are ready and have a leader."""
@@ -82,21 +82,24 @@ class Health:
 
     @property
     def serving(self) -> frozenset[str]:
-        """Nodes that accept requests: ready core nodes, live members, and those whose supervisor says so."""
+        """Nodes that accept requests: ready core nodes, live members, and those whose supervisor says so.
+
+        The members include the forwarding workers of 0.14.0, so that they serve until it is their turn to be replaced.
+        """
         return (self.ready | (self.live & self.listed) | self.passing) - self.drained
 
     @property
     def passing(self) -> frozenset[str]:
-        """Core nodes and standalone workers that are known to pass the load balancer's health check."""
+        """Core nodes and workers that are known to pass the load balancer's health check."""
         return frozenset(node_id for node_id, state in self.supervisors.items() if state.is_serving)
 
     @property
     def reports(self) -> dict[str, WorkerReport]:
-        """The report of each standalone worker."""
+        """The report of each worker."""
         return {node_id: state.report for node_id, state in self.supervisors.items() if state.report}
 
     def explain_worker(self, node_id: str) -> str:
-        """Why a standalone worker does not count as serving; empty if it does, or if the reason is unknown."""
+        """Why a worker does not count as serving; empty if it does, or if the reason is unknown."""
         if node_id in self.unobserved:
             return "the manager cannot read its health port"
         report = self.reports.get(node_id)
@@ -178,7 +181,7 @@ class AetherClient:
         """Probe all nodes, and read the cluster's state from the ready core nodes."""
         core = [node for node in nodes if node.role == "core"]
         passed, not_found = await self._probe_health(core, self._release.readiness_path)
-        # Workers never report readiness, so they only get a liveness check.
+        # A worker's readiness says nothing about its applications, so it only gets a liveness check.
         others = [node for node in nodes if node.node_id not in passed]
         live, without_liveness = await self._probe_health(others, self._release.liveness_path)
 
@@ -213,7 +216,7 @@ class AetherClient:
         statuses = {
             node: status
             for node, (_, status) in responses.items()
-            if connections[node.node_id] >= self._required_connections(node)
+            if connections[node.node_id] >= self._quorum
         }
         return _Consensus(
             ready=tuple(statuses),
@@ -224,9 +227,9 @@ class AetherClient:
         )
 
     async def _query(self, dialects: Mapping[Node, Dialect], route: str) -> list[Any]:
-        """Read a route from each node whose dialect has it."""
+        """Read a route from each node, at the path of its dialect."""
         paths = [(node, getattr(dialect.routes, route)) for node, dialect in dialects.items()]
-        results = await asyncio.gather(*(self._get(node, path) for node, path in paths if path))
+        results = await asyncio.gather(*(self._get(node, path) for node, path in paths))
         return [document for _, document in results]
 
     def _supports_draining(self, dialects: Collection[Dialect]) -> bool:
@@ -236,7 +239,7 @@ class AetherClient:
     async def read_slices(self, node: Node) -> list[Any] | None:
         """Read the slices and their instances from one core node. Returns None if it does not report them."""
         dialect = self._dialects.get(node.id)
-        if not dialect or not dialect.routes.slices:
+        if not dialect:
             return None
         _, document = await self._get(node, dialect.routes.slices)
         return _items(document, "slices") if isinstance(document, dict) else None
@@ -270,17 +273,8 @@ class AetherClient:
         reachable = [node for node in nodes if node.address]
         responses = await asyncio.gather(*(self._get(node, path) for node in reachable))
         results = [(node.node_id, *response) for node, response in zip(reachable, responses, strict=True)]
-        passed = frozenset(
-            node_id for node_id, _, document in results if self._passes(node_id, path, document)
-        )
+        passed = frozenset(node_id for node_id, _, document in results if _passes(node_id, document))
         return passed, frozenset(node_id for node_id, status, _ in results if status == HTTPStatus.NOT_FOUND)
-
-    def _passes(self, node_id: str, path: str, document: Any) -> bool:
-        # Another node may have taken over the address.
-        if document is None or _value(document, "nodeId") not in (node_id, None):
-            return False
-        # 0.8 has one path for both checks, and reports readiness in this field.
-        return path != self._release.readiness_path or _value(document, "ready") in (True, None)
 
     async def _read_status(self, node: Node) -> tuple[int, Membership | None]:
         """Read a core node's view of the cluster, identifying its dialect first. An unknown API gives status 404."""
@@ -304,10 +298,6 @@ class AetherClient:
             return status, Membership.parse(document)
         except ValueError:
             return status, None
-
-    def _required_connections(self, node: Node) -> int:
-        # A dialect without a topology route also lists dead nodes, so counting its connections proves nothing.
-        return self._quorum if self._dialects.get(node.id, self._release.dialect).routes.topology else 0
 
     async def _get(self, node: Node, path: str) -> tuple[int, Any]:
         """Send a GET request. The status is 0 if there is no response; the document is None after any error."""
@@ -349,6 +339,11 @@ class AetherClient:
         return {
             slot_of(key): slot_of(value) if isinstance(value, str) else value for key, value in item.items()
         }
+
+
+def _passes(node_id: str, document: Any) -> bool:
+    """Whether a health check has succeeded on this node. Another node may have taken over the address."""
+    return document is not None and _value(document, "nodeId") in (node_id, None)
 
 
 def _connected_ids(status: Membership | None) -> Collection[str]:

@@ -278,7 +278,7 @@ def _find_status(manager: RuntimeManager, node: Node, health: Health, desired: D
 
 
 def _describe_worker(node: Node, health: Health) -> dict[str, Any]:
-    """What a standalone worker reports. Other nodes have the same fields, but empty."""
+    """What a worker reports. Other nodes have the same fields, but empty."""
     report = health.reports.get(node.node_id)
     return {
         "standalone": report is not None,
@@ -339,7 +339,7 @@ async def describe(manager: Cluster, caller: Viewer) -> dict[str, Any]:
     return {
         "cluster": manager.cluster.name,
         "place": manager.place,
-        "worker_mode": manager.cluster.worker_mode,
+        "worker_mode": "standalone",
         "version": version("aether-infra"),
         "caller": caller.name,
         "role": caller.role.name,

@@ -17,7 +17,7 @@ from aether_infra.cluster.saturation import describe_saturation
 from aether_infra.errors import AetherInfraError
 from aether_infra.manager.cloud import Node
 from aether_infra.manager.journal import Journal, Operation, Scale
-from aether_infra.manager.load import Load, LoadMeter, sum_member_load
+from aether_infra.manager.load import Load, LoadMeter
 from aether_infra.manager.observer import Observation, Observer, call_cloud
 from aether_infra.manager.operations import CONTROLLER, Operations, clamp_workers, find_desired_state
 from aether_infra.plural import count
@@ -42,8 +42,8 @@ class Scaling:
     scale_in_seconds: float = 600.0
     """How long there must be a surplus of workers, and no scale-out, before one is removed."""
     warm_up_seconds: float = 180.0
-    """With standalone workers, how long a node must have served before its CPU utilization counts. A new JVM is busy
-    for about 40 s, and a supervisor's value can reach back more than two minutes."""
+    """How long a node must have served before its CPU utilization counts. A new JVM is busy for about 40 s, and
+    a supervisor's value can reach back more than two minutes."""
     unhealthy_seconds: float = 300.0
     """A worker that has not served for this long is replaced."""
     failure_seconds: float = 300.0
@@ -163,7 +163,7 @@ def _find_replacement(
     if is_incomplete:
         return None
     health = now.observation.health
-    # Turning standalone workers off also closes their health port to the manager.
+    # An outdated worker whose health port does not respond must not block its own replacement.
     awaited = [node for node in settled if not (node.outdated and node.node_id in health.unobserved)]
     if any(node.node_id not in health.serving for node in awaited):
         return None
@@ -211,8 +211,6 @@ def _has_quorum(cluster: AetherCluster, observation: Observation) -> bool:
 
 def workers_for_load(cluster: AetherCluster, scaling: Scaling, load: Load | None) -> tuple[int, int]:
     """The fewest and the most workers that it may take to bring utilization to the target."""
-    if not cluster.has_workers:
-        return cluster.min_workers, cluster.min_workers  # More would relieve no core node.
     if load is None:
         return cluster.min_workers, cluster.max_workers
 
@@ -252,7 +250,7 @@ def _scale_for_load(  # noqa: PLR0911 - one return per rule
 def _assess_load(cluster: AetherCluster, scaling: Scaling, now: ClusterSnapshot) -> tuple[str, bool]:
     """The start of a decision's reason, and whether the load calls for more workers."""
     if not cluster.has_workers:
-        return "Workers only forward requests", False
+        return "All of max_nodes are core nodes", False
     if now.load is None:
         return _explain_unknown_load(cluster, now.observation), False
     average = now.load.average
@@ -261,8 +259,6 @@ def _assess_load(cluster: AetherCluster, scaling: Scaling, now: ClusterSnapshot)
 
 
 def _explain_unknown_load(cluster: AetherCluster, observation: Observation) -> str:
-    if not cluster.has_workers:
-        return "The load is unknown"
     if observation.health.supervisors:
         return "The load is unknown until the warm-up ends"
     return f"The load is unknown because the manager cannot reach port {cluster.ports.health} of any node"
@@ -419,13 +415,6 @@ class Controller:
         self._scaled_out_at = observation.at
         return scale
 
-    def _measure_load(
-        self, scaling: Scaling, observation: Observation, retired: Collection[str]
-    ) -> Load | None:
-        if self._cluster.has_workers:
-            return self._meter.measure(observation, retired, scaling.warm_up_seconds)
-        return sum_member_load(observation.health, self._cluster.core_nodes)
-
     def _take_snapshot(self, scaling: Scaling, observation: Observation) -> ClusterSnapshot:
         """Combine an observation with the journal and with earlier observations."""
         now = observation.at
@@ -434,7 +423,7 @@ class Controller:
         states = self._journal.desired_states()
         workers = (node for node in observation.nodes if node.role == "worker")
         retired = {node.id for node in workers if find_desired_state(states, node) in {"drain", "terminate"}}
-        load = self._measure_load(scaling, observation, retired)
+        load = self._meter.measure(observation, retired, scaling.warm_up_seconds)
         _, enough = workers_for_load(self._cluster, scaling, load)
         has_surplus = enough < scale.workers
         self._surplus_since = min(self._surplus_since, now) if has_surplus else inf

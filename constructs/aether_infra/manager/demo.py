@@ -1,9 +1,8 @@
 """An in-memory cloud and Aether cluster, for `serve --demo` and for tests.
 
 The nodes respond like real 1.0.0-alpha nodes, which `tests/integration/manager/test_real_nodes.py` verifies. In
-particular, peers keep listing a dead node, and keep reporting a dead leader, for up to a minute. Workers share the
-load, either as standalone ones, or as those of a build with `workers_run_slices` would. The health port has
-the files of `report-worker.sh` and `publish-metrics.sh`.
+particular, peers keep listing a dead node, and keep reporting a dead leader, for up to a minute. No core node lists
+a worker. The health port has the files of `report-worker.sh` and `publish-metrics.sh`.
 """
 
 from __future__ import annotations
@@ -63,8 +62,6 @@ class Instance:
     decommissioned_at: float = inf
     partitioned: bool = False
     """Whether this core node is partitioned from its peers. It still reports readiness."""
-    standalone: bool = False
-    """Whether this is a standalone worker, which no core node lists. It serves from `joins_at`."""
 
     def state(self, now: float) -> NodeState:
         """The state that the cloud reports."""
@@ -127,7 +124,6 @@ class DemoCloud:
                 zone=each.zone,
                 machine_type="demo",
                 created_at=each.created_at,
-                outdated=each.role == "worker" and each.standalone != self.cluster.has_workers,
             )
             for each in self.instances.values()
             if each.terminates_at > now
@@ -159,7 +155,6 @@ class DemoCloud:
             created_at=datetime.now(UTC) + timedelta(milliseconds=self._count),
             starts_at=now + self.boot_seconds,
             joins_at=now + 2 * self.boot_seconds,
-            standalone=role == "worker" and self.cluster.has_workers,
         )
         self.instances[instance.id] = instance
         return instance
@@ -202,7 +197,7 @@ class DemoAether(httpx.AsyncBaseTransport):
         files = {"/metrics.txt": metrics}
         if has_joined and (node.role == "worker" or self._is_connected(node)):
             files["/serving"] = ""
-        if node.standalone:
+        if node.role == "worker":
             versions = APPLICATION if self.application else ""
             state = f"serving 1;{versions};;" if has_joined else "starting 0;;;Aether is starting"
             files[HEALTH_PATH.format(node.node_id)] = f"{node.address} {state}\n"
@@ -281,7 +276,7 @@ class DemoAether(httpx.AsyncBaseTransport):
         listed = {node.node_id: node}
         for each in self.cloud.instances.values():
             seconds = shortest + zlib.crc32(f"{node.id} {each.id}".encode()) % (longest - shortest)
-            connected = not (node.partitioned or each.partitioned or node.standalone or each.standalone)
+            connected = node.role == each.role == "core" and not (node.partitioned or each.partitioned)
             if connected and each.joins_at <= now < each.dies_at + seconds:
                 listed.setdefault(each.node_id, each)
         return list(listed.values())
@@ -355,16 +350,10 @@ def oscillating_load(seconds: float) -> float:
 def create_demo_manager() -> RuntimeManager:
     """Create the manager of an in-memory cluster with an oscillating load."""
     sizes: dict[str, Any] = {"core_nodes": 3, "min_nodes": 4, "max_nodes": 10}
-    cloud = DemoCloud(AetherCluster(name="demo", worker_mode="standalone", **sizes))
+    cloud = DemoCloud(AetherCluster(name="demo", **sizes))
     started_at = time.monotonic()
     return create_manager(
-        {
-            "provider": "demo",
-            "region": "in memory",
-            "cluster_name": "demo",
-            "worker_mode": "standalone",
-            **sizes,
-        },
+        {"provider": "demo", "region": "in memory", "cluster_name": "demo", **sizes},
         cloud,
         ":memory:",
         api_key=API_KEY,

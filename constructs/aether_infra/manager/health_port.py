@@ -26,13 +26,13 @@ class SupervisorState:
     """What the supervisor of a node publishes."""
 
     is_serving: bool = False
-    """Whether the node passes the load balancer's health check. It is always false for a forwarding worker."""
+    """Whether the node passes the load balancer's health check."""
     is_starting: bool = False
     """Whether the node has a new process that has not served yet."""
     cpu: float | None = None
     """CPU utilization of the container in about the last minute, from 0 to 1."""
     report: WorkerReport | None = None
-    """Only a standalone worker has one."""
+    """Only a worker has one."""
 
 
 class _UnreadableError(Exception):

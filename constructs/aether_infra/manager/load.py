@@ -27,18 +27,9 @@ class Load:
     """How many core nodes share the load."""
 
 
-def sum_member_load(health: Health, core_nodes: int) -> Load | None:
-    """The load of a build whose workers join the cluster and run slices; None if that of any node is unknown."""
-    if not health.serving or not health.serving <= health.cpu.keys():
-        return None
-    total = sum(health.cpu[node_id] for node_id in health.serving)
-    average = total / len(health.serving)
-    return Load(average=average, lower_bound=total, upper_bound=total, core_nodes=core_nodes)
-
-
 @define(eq=False)
 class LoadMeter:
-    """Measures the load of core nodes and standalone workers.
+    """Measures the load of core nodes and workers.
 
     A new JVM is busy without any request. The other nodes' values are also up to two minutes old, so for a while they
     include the share of a node that has come, and lack the share of one that has left. The bounds allow for both:
@@ -102,7 +93,7 @@ class LoadMeter:
 
 def _shares_load(node: Node, health: Health) -> bool:
     """Whether a node executes requests, as far as is known."""
-    if node.role == "worker" and node.node_id in health.listed:  # It only forwards them.
+    if node.role == "worker" and node.node_id in health.listed:  # A forwarding worker of 0.14.0 runs none.
         return False
     return node.node_id in health.serving or node.node_id in health.unobserved
 

@@ -48,8 +48,8 @@ class Observer:
     _cloud: NodeProvider
     _aether: AetherClient
     _health_port: HealthPortClient
-    _standalone: bool = field(default=False, kw_only=True)
-    """Whether new workers are standalone."""
+    _has_workers: bool = field(default=False, kw_only=True)
+    """Whether the cluster can have workers. Otherwise the stack does not open the health port to the manager."""
     _autoscaler: bool = field(default=False, kw_only=True)
     """Whether the cloud's autoscaler also runs workers. Their health is not checked."""
     latest: Observation | None = field(default=None, init=False)
@@ -81,12 +81,10 @@ class Observer:
 
     async def _read_health(self, nodes: list[Node]) -> Health:
         health = await self._aether.read_health(nodes)
-        # A worker that the core nodes list is a forwarding one.
-        probed = [node for node in nodes if node.role == "core" or node.node_id not in health.listed]
-        if not self._standalone:  # The mode may just have been turned off.
-            probed = [node for node in probed if node.role == "worker" and node.outdated]
-        if not probed:
+        if not self._has_workers:
             return health
+        # A worker that the core nodes list is a forwarding worker of 0.14.0, which has no report.
+        probed = [node for node in nodes if node.role == "core" or node.node_id not in health.listed]
         return health.with_supervisors(probed, await self._health_port.read(probed))
 
     def _find_missing(self, nodes: list[Node]) -> list[Node]:

@@ -13,22 +13,20 @@ from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError
 
 
-def find_capacity_problems(
-    access: ClusterAccess, workers: int, standalone: Sequence[Worker] = ()
-) -> list[str]:
+def find_capacity_problems(access: ClusterAccess, workers: int, listed: Sequence[Worker] = ()) -> list[str]:
     """Report too few workers, a manager that does not run, and workers that fail to start.
 
     Args:
         access: the cluster. Without permission to query its platform, only the number of workers is checked.
         workers: how many workers run.
-        standalone: the standalone workers. The platform does not know why those that run do not serve.
+        listed: the workers with their reports. The platform does not know why those that run do not serve.
     """
     problems = []
     needed = access.cluster.min_workers
     if workers < needed:
         problems.append(f"the cluster has {count(workers, 'worker')}, but min_nodes asks for {needed}")
         waiting = {WorkerState.STARTING, WorkerState.UNREPORTED}
-        problems += [each.describe() for each in standalone if each.state in waiting and each.is_current]
+        problems += [each.describe() for each in listed if each.state in waiting and each.is_current]
     try:
         problems.extend(_manager_problems(access))
         problems.extend(_worker_problems(access, are_missing=workers < needed))

@@ -106,8 +106,7 @@ CAUSES: Final = {
     ),
     "metrics-agent": Cause(
         "the metrics agent has no effect, so a few releases of an application can fill the heap",
-        "The node's log has the cause. Use an image with Aether 1.0.0-alpha and the module java.instrument, "
-        "or set cloud.metrics_agent = false to accept that",
+        "The node's log has the cause. Use an image with Aether 1.0.0-alpha and the module java.instrument",
         Severity.WARNING,
     ),
     "behind": Cause(
@@ -123,7 +122,7 @@ CAUSES: Final = {
     "standalone-agent": Cause(
         "the agent of standalone workers has no effect, so the worker gets no traffic",
         "Use an image with Aether 1.0.0-alpha and the module java.instrument, and a command that keeps "
-        'JAVA_TOOL_OPTIONS. Otherwise set cloud.worker_mode = "forwarding"',
+        "JAVA_TOOL_OPTIONS",
     ),
 }
 

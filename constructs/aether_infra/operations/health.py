@@ -14,6 +14,7 @@ from attrs import evolve
 from aether_infra.applications import observed, responses
 from aether_infra.applications.core_reports import NO_REPORTS, CoreReports
 from aether_infra.applications.desired import SharedState
+from aether_infra.applications.forwarding_workers import PROBLEM, UPGRADE_STEP, list_forwarding_workers
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.saturation import describe_saturation
 from aether_infra.errors import Remedy
@@ -21,8 +22,10 @@ from aether_infra.operations.causes import (
     CAUSES,
     DATA_HUNG,
     LOST_STATE,
+    Cause,
     Finding,
     RestartEffect,
+    Severity,
     group_by_cause,
 )
 from aether_infra.operations.diagnosis import read_logged_problems
@@ -50,8 +53,6 @@ REJOIN_REMEDY: Final = "To bring back the core nodes, with a few minutes of down
 WRITE_REMEDY: Final = "If writes still fail in ten minutes, restart the nodes"
 """Until then, the supervisors may repair the cluster, with less risk: see `repair-writes.sh`."""
 LEADER_REMEDY: Final = "If there is still no leader in ten minutes, restart the nodes"
-VOTER_REMEDY: Final = "If it still votes in two minutes, restart the nodes"
-"""A new worker votes until the leader demotes it, and its supervisor stops it if that takes too long."""
 SPACE_REMEDY: Final = "To free the space, restart the nodes"
 
 
@@ -62,14 +63,12 @@ def _list_nodes(nodes: Membership) -> list[NodeRow]:
         return "leader" if name == nodes.leader else "connected"
 
     core = [NodeRow(name, "core", status(name)) for name in nodes.core]
-    return core + [
-        NodeRow(name, "worker", status(name)) for name in sorted({*nodes.connected} - {*nodes.core})
-    ]
+    return core + [NodeRow(name, "worker", status(name)) for name in list_forwarding_workers(nodes)]
 
 
-def _summarize(nodes: Membership, standalone: Sequence[Worker]) -> str:
-    workers = nodes.workers + sum(each.may_serve for each in standalone)
-    summary = f"{count(len(nodes.core), 'core node')}, {count(workers, 'worker')}, leader {nodes.leader}."
+def _summarize(nodes: Membership, workers: Sequence[Worker]) -> str:
+    serving = len(list_forwarding_workers(nodes)) + sum(each.may_serve for each in workers)
+    summary = f"{count(len(nodes.core), 'core node')}, {count(serving, 'worker')}, leader {nodes.leader}."
     if len(nodes.core) > nodes.size:
         summary += f" The number of core nodes is changing: {nodes.observer} still uses a cluster size of {nodes.size}."
     return summary
@@ -107,12 +106,12 @@ def _check_views(
         health = _add_problems(health, [_describe_leaders(views)], [_reunite(views, access)])
     else:
         health = _add_problems(health, _find_nodes_without_state(views))
-        health = _check_voters(api, access, nodes, health)
-    if api.routes.blueprints:
-        health = _check_state(api, access, views, health, allow_overload=allow_overload)
+        if _has_lost_core_nodes(api, nodes):
+            health = _add_problems(health, [], [_restart_all(access, REJOIN_REMEDY)])
+    health = _check_state(api, access, views, health, allow_overload=allow_overload)
     if access:
         health = _set_status(health, access.tunnels.unreachable, NO_RESPONSE)
-    return evolve(health, summary=_summarize(nodes, health.standalone_workers) + health.summary)
+    return evolve(health, summary=_summarize(nodes, health.workers) + health.summary)
 
 
 def _find_nodes_without_state(views: Sequence[Membership]) -> Iterator[str]:
@@ -164,6 +163,8 @@ def _check_state(
         health = _add_problems(health, [], [_restart_all(access, LEADER_REMEDY)])
     findings = _explain_reports(reports, access, can_write=can_write)
     findings += find_missing_repairs(api, reports.state, nodes, reports.starting)
+    if forwarding := list_forwarding_workers(nodes):
+        findings.append(Finding(Cause(PROBLEM, UPGRADE_STEP, Severity.WARNING), forwarding))
     health = _add_findings(health, findings, access, allow_overload=allow_overload)
     if api.dialect.reuses_ids:
         health = _check_first_node(views, health)
@@ -202,17 +203,6 @@ def _add_problems(
     return evolve(health, problems=[*health.problems, *problems], remedies=[*health.remedies, *remedies])
 
 
-def _check_voters(
-    api: ManagementApi, access: ClusterAccess | None, nodes: Membership, health: ClusterHealth
-) -> ClusterHealth:
-    remedies = [_restart_all(access, REJOIN_REMEDY)] if _has_lost_core_nodes(api, nodes) else []
-    if voters := _find_voting_workers(api, nodes):
-        remedies.append(_restart_all(access, VOTER_REMEDY))
-    return _add_problems(
-        health, (f"{name} votes, although it is not a core node" for name in voters), remedies
-    )
-
-
 def _check_applications(
     api: ManagementApi, state: SharedState, nodes: Membership, health: ClusterHealth
 ) -> ClusterHealth:
@@ -239,10 +229,10 @@ def _check_saturation(
     health: ClusterHealth,
 ) -> ClusterHealth:
     cpu = [state.cpu[node] for node in nodes.connected_core if node in state.cpu]
-    standalone = access.cluster.has_workers if access else bool(state.workers)
+    has_workers = access.cluster.has_workers if access else bool(state.workers)
     return evolve(
         health,
-        saturation=describe_saturation(cpu, len(nodes.core), has_workers=standalone, dialect=api.dialect),
+        saturation=describe_saturation(cpu, len(nodes.core), has_workers=has_workers, dialect=api.dialect),
     )
 
 
@@ -301,14 +291,6 @@ def _reunite(views: Sequence[Membership], access: ClusterAccess | None) -> Remed
         "If they still disagree in two minutes, restart the minority, which loses what only it has written"
     )
     return Remedy(purpose, [_command(access, f"restart {name} --force") for name in minority])
-
-
-def _find_voting_workers(api: ManagementApi, nodes: Membership) -> list[str]:
-    if not (nodes.workers and api.routes.roles):
-        return []
-    with api.expecting("list of nodes"):
-        voters = {each["nodeId"] for each in api.fetch(api.routes.roles)["nodes"] if each["role"] == "CORE"}
-    return sorted(voters.intersection(nodes.connected).difference(nodes.core))
 
 
 def _has_lost_core_nodes(api: ManagementApi, nodes: Membership) -> bool:

@@ -40,7 +40,7 @@ class NodeRow(NamedTuple):
     role: str
     status: str
     details: str = ""
-    """The versions that a standalone worker runs, and why it does not serve."""
+    """The versions that a worker runs, and why it does not serve."""
 
 
 @frozen
@@ -62,7 +62,7 @@ class ClusterHealth:
     """What the supervisors report without making the cluster unhealthy."""
     restarts: Sequence[NodeRestart] = ()
     """The restarts that the core nodes' supervisors have recorded."""
-    standalone_workers: Sequence[Worker] = ()
+    workers: Sequence[Worker] = ()
 
     @property
     def condition(self) -> str:

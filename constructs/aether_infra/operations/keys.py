@@ -62,8 +62,8 @@ def rotate_keys(access: ClusterAccess) -> None:
         except ApiError as error:
             rollout.finish()
             raise CommandError(
-                f"the restarted nodes do not accept the new keys, so the old ones stay in use: {error}. If an earlier "
-                "version of Aether Infra deployed the cluster, deploy it again, then repeat this command"
+                f"the restarted nodes do not accept the new keys, so the old ones stay in use: {error}. "
+                "Deploy the cluster again, then repeat this command"
             ) from None
         access.keys.write({CLIENT_KEY: keys.key(CLIENT_NAME + NEXT)})
         access.keys.write({API_KEYS: str(keys.promoted()), API_KEY: keys.key(SERVICE_NAME + NEXT)})

@@ -175,13 +175,6 @@ class MembershipProbe:
             nodes = add_missing_core_nodes(cluster, nodes, ("core",))
         return Observation(cluster, nodes, views)
 
-    def count_workers(self) -> int:
-        """Count the workers that Aether lists; 0 if it does not respond."""
-        try:
-            return self.read().workers
-        except (AccessError, ApiError):
-            return 0
-
     def quorum_problem(self, without: PlatformNode, verdicts: Verdicts) -> str:
         """Report why a core node may not stop."""
         try:
@@ -217,16 +210,8 @@ class MembershipProbe:
         core = self.read_core()
         return core.problem or ("" if node.name in core.healthy else f"Aether does not list {node.name} yet")
 
-    def worker_rejoin_problem(self, node: PlatformNode, workers_before: int) -> str:
-        """Report a restarted worker by counting: a replacement has another id, and an autoscaler may remove it."""
-        listed = self.count_workers()
-        running = sum(each.ready for each in self.access.nodes.find("worker"))
-        if listed >= min(workers_before, running):
-            return ""
-        return f"Aether does not list {node.name} or its replacement yet"
-
-    def standalone_worker_problem(self, others: Collection[str]) -> str:
-        """Report a restarted standalone worker, or its replacement, that exists and does not serve.
+    def worker_problem(self, others: Collection[str]) -> str:
+        """Report a restarted worker, or its replacement, that exists and does not serve.
 
         Args:
             others: the names of the workers that ran beside it, which are not waited for.

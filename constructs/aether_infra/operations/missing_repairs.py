@@ -1,7 +1,6 @@
 """Warn of nodes on which repairs of Aether are missing or have failed.
 
-The CLI derives these warnings from each node's JVM report. The supervisors do not report them among their problems
-(`causes.py`), because an older CLI treats every problem that it does not know as a failure.
+The CLI derives these warnings from each node's JVM report.
 """
 
 from __future__ import annotations
@@ -60,7 +59,7 @@ def find_missing_repairs(
     """Read the nodes' reports. A node that is down or starting serves nobody, so it needs none."""
     if api.dialect != ALPHA:
         return []
-    serving = {*nodes.connected} - {*starting} | {
+    serving = {*nodes.connected_core} - {*starting} | {
         node for node, each in state.workers.items() if each.is_serving
     }
     by_cause: dict[Cause, list[str]] = {}

@@ -56,8 +56,8 @@ def check_access(access: ClusterAccess, *, allow_overload: bool = False) -> Clus
         health = _explain_missing_core_nodes(access, health)
     health = evolve(health, scaling_warnings=check_autoscaler(access))
     workers = sum(node.role == "worker" for node in health.nodes)
-    workers -= sum(not each.may_serve for each in health.standalone_workers)
-    return health.lacking_capacity(find_capacity_problems(access, workers, health.standalone_workers))
+    workers -= sum(not each.may_serve for each in health.workers)
+    return health.lacking_capacity(find_capacity_problems(access, workers, health.workers))
 
 
 def check_autoscaler(access: ClusterAccess) -> list[str]:

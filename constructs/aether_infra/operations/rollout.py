@@ -180,17 +180,15 @@ class RollingRestart:
         await_boot(self.access, node)
         if self.probe is None:
             self._force_restart(node)
-        elif self.access.cluster.has_workers:
+        else:
             self._require_core_nodes(node.name)
             others = {each.name for each in self.access.nodes.find("worker")} - {node.name}
-            self._restart(node, partial(self.probe.standalone_worker_problem, others))
-        else:
-            self._restart(node, partial(self.probe.worker_rejoin_problem, node, self.probe.count_workers()))
+            self._restart(node, partial(self.probe.worker_problem, others))
 
     def _require_core_nodes(self, worker: str) -> None:
-        """A standalone worker serves without the core nodes, but needs them to start."""
+        """A worker serves without the core nodes, but needs them to start."""
         probe = self.probe
-        if probe is None or not self.access.cluster.has_workers:
+        if probe is None:
             return
         try:
             wait_until(lambda: probe.read_core().problem, QUORUM_SECONDS)

@@ -1,4 +1,4 @@
-"""Adds the standalone workers to a health check."""
+"""Adds the workers to a health check."""
 
 from __future__ import annotations
 
@@ -32,9 +32,7 @@ from aether_infra.remote.membership import read_membership
 REPORT_SECONDS: Final = 6
 """How long a worker takes to write a report that it had to postpone."""
 READ_SECONDS: Final = 60
-KEEP_WORKERS: Final = (
-    "standalone workers keep serving, but need the core nodes to start, so do not restart one"
-)
+KEEP_WORKERS: Final = "workers keep serving, but need the core nodes to start, so do not restart one"
 
 
 def check_workers(
@@ -47,7 +45,7 @@ def check_workers(
     can_write: bool,
     allow_overload: bool,
 ) -> ClusterHealth:
-    """List the standalone workers. An outdated report counts only if it shows that an application is lost."""
+    """List the workers. An outdated report counts only if it shows that an application is lost."""
     can_report = can_write and _have_all_joined(core, nodes)
     state, workers = _find_workers(api, core.state, nodes, access, can_report=can_report)
     if health.problems and not nodes.has_leader and any(each.may_serve for each in workers):
@@ -124,9 +122,7 @@ def _add_workers(
         else:
             warnings.append(finding)
     nodes = [*health.nodes, *(_describe(each, generation) for each in workers)]
-    return evolve(health, nodes=nodes, warnings=warnings, standalone_workers=workers).lacking_capacity(
-        problems
-    )
+    return evolve(health, nodes=nodes, warnings=warnings, workers=workers).lacking_capacity(problems)
 
 
 def _list_findings(workers: Sequence[Worker], record: Record, *, are_current: bool) -> list[Finding]:

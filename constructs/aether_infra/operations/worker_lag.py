@@ -1,4 +1,4 @@
-"""Finds the standalone workers that may serve the wrong code."""
+"""Finds the workers that may serve the wrong code."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Lists standalone workers, which Aether does not know, from their reports and the platform's inventory."""
+"""Lists workers, which Aether does not know, from their reports and the platform's inventory."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class WorkerState(StrEnum):
 
 @frozen
 class Worker:
-    """A standalone worker."""
+    """A worker."""
 
     name: str
     """Its name on the platform, if that is known, because `restart` and `logs` take that one."""
@@ -74,7 +74,7 @@ class WorkerReports:
     def match(
         self, cluster: DeployedCluster, nodes: Sequence[PlatformNode], forwarding: Collection[str] = ()
     ) -> list[Worker]:
-        """List the platform's workers with their reports, except those that still forward."""
+        """List the platform's workers with their reports, except the `forwarding` ones, which Aether lists."""
         workers = [self._combine(cluster, node) for node in nodes if node.name not in forwarding]
         if cluster.is_on_vms:  # Not every inventory has the manager's VMs.
             for id_ in self.by_id.keys() - {self.find_id(node) for node in nodes}:

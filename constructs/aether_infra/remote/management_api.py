@@ -88,7 +88,7 @@ class ManagementApi:
         """Connect to a node, and identify its API dialect.
 
         Raises:
-            ApiError: nothing responds, it is not an Aether node, it is a standalone worker, or it rejects the key.
+            ApiError: nothing responds, it is not an Aether node, it is a worker, or it rejects the key.
         """
         api = cls(url.rstrip("/"), key).within(timeout_seconds)
         if dialect := identify(lambda path: api.find(path) is not None):
@@ -96,7 +96,7 @@ class ManagementApi:
                 match api.find(dialect.routes.status):
                     case {"cluster": {"leaderId": _}} as status:
                         if dialect is ALPHA:
-                            _reject_standalone_worker(api, status)
+                            _reject_worker(api, status)
                         return evolve(api, dialect=dialect, deadline=inf)
             except ApiError as error:
                 if error.status == HTTPStatus.SERVICE_UNAVAILABLE:
@@ -222,14 +222,14 @@ class ManagementApi:
         return f"{self.url}{path}: {reason or f'{error.code} {error.reason}'}"
 
 
-def _reject_standalone_worker(api: ManagementApi, status: Any) -> None:
+def _reject_worker(api: ManagementApi, status: Any) -> None:
     """Such a worker looks like a healthy cluster of one. A node that is only cut off keeps its cluster's size."""
     match status:
         case {"nodeId": str(name), "cluster": {"nodes": [_]}} if not CORE_NODE_ID.fullmatch(name):
             topology = api.find(api.routes.topology)
             if isinstance(topology, dict) and topology.get("clusterSize") == 1:
                 raise ApiError(
-                    f"{api.url} is the standalone worker {name}, which cannot show or change the cluster. "
+                    f"{api.url} is the worker {name}, which cannot show or change the cluster. "
                     "Use the URL of a core node, or omit --url and AETHER_URL",
                     HTTPStatus.MISDIRECTED_REQUEST,
                 )

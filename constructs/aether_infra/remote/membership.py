@@ -10,4 +10,4 @@ def read_membership(api: ManagementApi) -> Membership:
     """Read the nodes of the cluster."""
     with api.expecting("status"):
         status = api.fetch(api.routes.status)
-        return Membership.parse(status, api.fetch(api.routes.topology) if api.routes.topology else None)
+        return Membership.parse(status, api.fetch(api.routes.topology))

@@ -15,6 +15,7 @@ from aether_infra.applications.transaction import Transaction
 from aether_infra.cluster.dialects import Bug
 from aether_infra.errors import CommandError
 from aether_infra.progress import report
+from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.management_api import ManagementApi
 
 
@@ -34,8 +35,11 @@ class Restore:
             for path in _list_repeatable(self._read_blueprint(version))
         ]
 
-    def deploy(self, transaction: Transaction, name: str) -> None:
-        """Deploy one application. If that replaces a version, a rollback returns to the replaced one."""
+    def deploy(self, transaction: Transaction, name: str, cluster: DeployedCluster | None = None) -> None:
+        """Deploy one application. If that replaces a version, a rollback returns to the replaced one.
+
+        `cluster` is None if only the URL is known.
+        """
         api = transaction.api
         version = self.backup.record.current[name]
         running = transaction.record.current.get(name)
@@ -46,7 +50,7 @@ class Restore:
         blueprint = self._read_blueprint(version)
         if api.dialect.has(Bug.DROPS_ROUTES):  # The JAR has the size of the former cluster as its counts.
             blueprint = blueprint.with_slices(version.instances)
-        bug_checks.warn_before_restore(api, transaction.record, blueprint)
+        bug_checks.warn_before_restore(api, transaction.record, blueprint, cluster)
         self._upload_libraries(api, version)
         rollback_target = self._upload_previous(api, previous, version) if previous else None
         transaction.deploy(blueprint, self.backup.slices_of(version), rollback_target, always_migrates=True)

@@ -7,8 +7,8 @@ pure function in a module of its own, and call it from one of these:
 
 - `check_slice`, `check_unseen_slice`, `check_resources` and `check_events` find what cannot run at all. They apply
   whenever a version is packaged, so they can also reject a rollback or a restore.
-- `ReleaseReview` finds what would run, but wrongly: routes, missing classes and migrations. Only a new release can be
-  rejected for that. A recovery gets `warn_before_rollback` or `warn_before_restore` instead.
+- `ReleaseReview` finds what would run, but wrongly: routes, missing classes, migrations and tables that workers lack.
+  Only a new release can be rejected for that. A recovery gets `warn_before_rollback` or `warn_before_restore` instead.
 """
 
 from aether_infra.applications.bug_checks.events import check_events

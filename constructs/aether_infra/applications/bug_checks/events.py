@@ -71,9 +71,8 @@ def _check_stages(
 
 
 def _read_unrepaired(api: ManagementApi) -> dict[str, JvmReport]:
-    """The nodes that are not known to have the service repairs, except forwarding workers, which get no blueprint."""
+    """The nodes that are not known to have the service repairs."""
     state = SharedState.read(api)
     nodes = read_membership(api)
     jvms = read_expected_jvms(api, state, nodes)
-    starters = {*nodes.core, *state.workers}
-    return {node: jvms.by_node[node] for node in jvms.without_service_repairs if node in starters}
+    return {node: jvms.by_node[node] for node in jvms.without_service_repairs}

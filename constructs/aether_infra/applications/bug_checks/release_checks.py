@@ -11,6 +11,7 @@ from typing import Final, TypeAlias
 from aether_infra.applications.bug_checks.class_checks import find_class_defects
 from aether_infra.applications.bug_checks.defects import Defect, excuse_known
 from aether_infra.applications.bug_checks.deployed_files import DeployedFiles
+from aether_infra.applications.bug_checks.endpoint_tables import check_endpoint_tables
 from aether_infra.applications.bug_checks.migration_checks import find_migration_defects, infer_history
 from aether_infra.applications.bug_checks.own_classes import find_missing_classes
 from aether_infra.applications.bug_checks.route_conflicts import find_route_conflicts
@@ -26,6 +27,7 @@ from aether_infra.applications.repository import download
 from aether_infra.cluster.dialects import Bug
 from aether_infra.errors import Problem
 from aether_infra.progress import report
+from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.management_api import ManagementApi
 
 ALLOW_DEFECTS: Final = "--allow-defects"
@@ -49,22 +51,36 @@ def check_release(
             report(f"warning: {problem}")
 
 
-def warn_before_restore(api: ManagementApi, record: Record, blueprint: Blueprint) -> None:
-    """Name the scripts that may go wrong. No check may block a recovery."""
+def warn_before_restore(
+    api: ManagementApi, record: Record, blueprint: Blueprint, cluster: DeployedCluster | None
+) -> None:
+    """Name the tables that workers lack, and the scripts that may go wrong. No check may block a recovery."""
+    _warn_of_endpoint_tables(api, cluster, blueprint)
     for defect in _check_migrations(api, DeployedFiles(api, record), blueprint):
         report(f"warning: {defect.problem}")
 
 
-def warn_before_rollback(api: ManagementApi, record: Record, name: str) -> None:
+def warn_before_rollback(
+    api: ManagementApi, record: Record, name: str, cluster: DeployedCluster | None
+) -> None:
     """The same for a rollback. It runs no script itself, but the nodes do when they restore the application."""
     deployed = DeployedFiles(api, record)
     blueprint = deployed.read_blueprint(record.previous[name]) if name in record.previous else None
-    defects = list(_check_migrations(api, deployed, blueprint)) if blueprint else []
-    if defects:
+    if not blueprint:
+        return
+    _warn_of_endpoint_tables(api, cluster, blueprint)
+    if defects := list(_check_migrations(api, deployed, blueprint)):
         heading = (
             "warning: a rollback runs no migration, but the nodes try these after they have all restarted:"
         )
         report("\n".join([heading, *(f"  {each.problem}" for each in defects)]))
+
+
+def _warn_of_endpoint_tables(
+    api: ManagementApi, cluster: DeployedCluster | None, blueprint: Blueprint
+) -> None:
+    for problem in check_endpoint_tables(api, cluster, blueprint):
+        report(f"warning: {problem}")
 
 
 def _find_defects(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from aether_infra.applications.bug_checks.deployed_files import DeployedFiles
+from aether_infra.applications.bug_checks.endpoint_tables import check_endpoint_tables
 from aether_infra.applications.bug_checks.release_checks import Jars, check_release
 from aether_infra.applications.bug_checks.route_access import AccessRules, read_access_rules
 from aether_infra.applications.bug_checks.route_listing import ListedRoute, list_routes, report_access
@@ -35,8 +36,9 @@ class ReleaseReview:
         allows_skips: bool,
         allows_defects: bool,
     ) -> None:
-        nodes = read_routing_nodes(api, cluster)
+        nodes = read_routing_nodes(api)
         self._api = api
+        self._cluster = cluster
         self._allows_defects = allows_defects
         self._deployed = DeployedFiles(api, record)
         self._routes = RouteReview(nodes, stop_first=stop_first, allows_skips=allows_skips)
@@ -53,6 +55,7 @@ class ReleaseReview:
 
     def check(self, blueprint: Blueprint, jars: Jars) -> Iterator[Problem]:
         """Print the warnings, and yield the reasons for a rejection."""
+        yield from check_endpoint_tables(self._api, self._cluster, blueprint)
         yield from check_release(
             self._api, self._deployed, blueprint, jars, allows_defects=self._allows_defects
         )

@@ -103,8 +103,6 @@ class AccessRules:
     def _describe_anyone(self) -> str:
         if self.nodes.unrepaired:
             return f"anyone, but nodes without the web repairs demand {self.credential}"
-        if self.nodes.may_forward:
-            return f"anyone, but forwarding workers demand {self.credential}"
         return "anyone"
 
 

@@ -62,12 +62,6 @@ def find_route_faults(routes: Iterable[DeclaredRoute]) -> list[RouteFault]:
     return list(dict.fromkeys(fault for table in _build_tables(routes) for fault in table.find_faults()))
 
 
-def find_forwarding_faults(routes: Iterable[DeclaredRoute]) -> list[RouteFault]:
-    """What can go wrong on a forwarding worker, even if every node that runs these routes has the web repairs."""
-    faults = (fault for table in _build_tables(routes) for fault in table.find_forwarding_faults())
-    return list(dict.fromkeys(faults))
-
-
 def _build_tables(routes: Iterable[DeclaredRoute]) -> list[_MethodTable]:
     by_method = defaultdict(list)
     for route in routes:
@@ -131,12 +125,6 @@ class _MethodTable:
                 yield RouteFault(route, FaultKind.WRONG_PARAMETERS)
             for path in self._list_requests(route):
                 yield from self._check_request(route, path)
-
-    def find_forwarding_faults(self) -> Iterator[RouteFault]:
-        for route in self._routes:
-            for path in self._list_requests(route):
-                for router in self._routers:
-                    yield from _find_wrong_roles(route, router.find_forwarder_policies(path))
 
     def _find_routers(self, path: str) -> list[_SliceRouter]:
         return [router for router in self._routers if router.match(path)]

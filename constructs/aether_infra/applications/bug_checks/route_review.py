@@ -54,7 +54,7 @@ class RouteReview:
         """Print the warnings, and return the reasons for a rejection. None stands for a JAR that is unknown."""
         self.routes = new = list_declared_routes(jars)
         self.handwritten = [jar.artifact for jar in jars.values() if jar and jar.has_handwritten_router]
-        if not (self.nodes.unrepaired or self.nodes.may_forward):
+        if not self.nodes.unrepaired:
             return []
         running = {key: deployed.read_slices(key) for key in deployed.record.current}
         replaced = running.pop(name, {})
@@ -86,7 +86,8 @@ class RouteReview:
         lasting = _describe_faults(self.faults, own_slices)
         brief = _describe_faults(transient, own_slices)
         if lasting:
-            report("\n".join([f"warning: these routes may go wrong {self._place}:", *lasting, self._remedy]))
+            remedy = f"To fix that, {REPAIR}. Or {SEPARATE}, and no literal may stand between parameters"
+            report("\n".join([f"warning: these routes may go wrong {self._place}:", *lasting, remedy]))
         if brief:
             heading = f"warning: while both versions serve, these routes may go wrong {self._place}:"
             report("\n".join([heading, *brief, "To avoid that, add --stop-first"]))
@@ -106,15 +107,7 @@ class RouteReview:
 
     @property
     def _place(self) -> str:
-        if self.nodes.unrepaired:
-            return f"on nodes that do not report the web repairs ({', '.join(self.nodes.unrepaired)})"
-        return "on any forwarding worker"
-
-    @property
-    def _remedy(self) -> str:
-        if not self.nodes.unrepaired:
-            return f'To fix that, set cloud.worker_mode = "standalone". Or {SEPARATE}'
-        return f"To fix that, {REPAIR}. Or {SEPARATE}, and no literal may stand between parameters"
+        return f"on nodes that do not report the web repairs ({', '.join(self.nodes.unrepaired)})"
 
 
 def _identify(fault: RouteFault) -> tuple[object, ...]:

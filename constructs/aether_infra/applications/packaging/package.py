@@ -186,7 +186,7 @@ def _find_placeholders(api: ManagementApi, slices: Iterable[Slice]) -> list[str]
 def _find_stored_libraries(
     api: ManagementApi, slices: Iterable[Slice], placeholders: Sequence[str]
 ) -> list[str]:
-    """The libraries that another tool has uploaded. A standalone worker gets only the JARs that the record lists."""
+    """The libraries that another tool has uploaded. A worker gets only the JARs that the record lists."""
     names = {name for jar in slices for name in (*jar.libraries, *jar.infrastructure)}.difference(
         placeholders
     )
