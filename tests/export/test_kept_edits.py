@@ -50,19 +50,20 @@ def test_only_what_the_configuration_has_changed_is_replaced(tmp_path: Path) -> 
     text, notes = export_again(tmp_path, edited, image="a", zones=("c",), added=3)
     assert text == '# Ours\nimage="b" # patched\nzones = ["c"]\nedited = 2\nadded = 3\n'
     assert notes == [
+        "removed gone, which is no longer a variable",
         'kept your image = "b", although the configuration has "a"',
         'changed zones from ["b"] to ["c"], as the configuration says',
-        "kept edited, which the module does not read from this file",
+        "your edited = 2 has no effect, because that is no longer a variable. Set it in aether.toml, and export again",
     ]
 
 
-def test_the_defaults_of_0_10_0_tell_edits_from_exported_values(tmp_path: Path) -> None:
-    block = 'variable "%s" {\n  type        = string\n  description = "Text."\n  default     = "a"\n}\n\n'
-    (tmp_path / "variables.tf").write_text(block % "image" + block % "domain", "utf-8")
-    text, _ = export_again(tmp_path, 'image = "b"\ndomain = "a"\n', image="a", domain="c")
-    assert text == 'image = "b"\ndomain = "c"\nprotect = true\n'
-    _, notes = export_again(tmp_path, 'image = "c"', image="c")  # The user has edited the default instead.
-    assert notes == ['changed image from "a" to "c", as the configuration says']
+def test_without_the_previous_configuration_every_value_is_kept(tmp_path: Path) -> None:
+    text, notes = export_again(tmp_path, 'image = "b"\nours = 1\n', image="a")
+    assert text == 'image = "b"\nours = 1\nprotect = true\n'
+    assert notes == [
+        'kept your image = "b", although the configuration has "a"',
+        "kept ours, which the module does not read from this file",
+    ]
 
 
 @pytest.mark.parametrize(

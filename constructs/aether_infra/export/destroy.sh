@@ -8,16 +8,11 @@ cd "$(dirname "$0")"
 configured_protect() (
     directory=$(mktemp -d) || exit
     trap 'rm -r "$directory"' EXIT
-    if [ -e "$1/aether-tfvars.tf" ]; then
-        locals=aether-tfvars.tf expression=var.protect
-    else # the form of 0.11.0
-        locals=values.tf expression=local.protect
-    fi
-    cp "$1/variables.tf" "$1/$locals" "$1/aether.tfvars" "$directory" || exit
+    cp "$1/variables.tf" "$1/aether-tfvars.tf" "$1/aether.tfvars" "$directory" || exit
     echo '{"terraform": {"required_providers": {"terraform": {"source": "terraform.io/builtin/terraform"}}}}' \
         >"$directory/versions.tf.json"
     unset TF_DATA_DIR TF_WORKSPACE
-    echo "$expression" | "$terraform" -chdir="$directory" console -no-color -var-file=aether.tfvars
+    echo var.protect | "$terraform" -chdir="$directory" console -no-color -var-file=aether.tfvars
 )
 
 for module in . workload; do

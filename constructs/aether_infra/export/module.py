@@ -12,7 +12,6 @@ from typing import Any, Final
 from aether_infra.cluster.names import DESTROY_GUARD
 from aether_infra.config.summary import SUMMARY_OUTPUT
 from aether_infra.export.cidr_lists import allow_more_ranges
-from aether_infra.export.compat_null_variables import declare_null_inputs
 from aether_infra.export.edits import Edits
 from aether_infra.export.git_rules import GIT_RULES
 from aether_infra.export.hcl import Expression, Writer
@@ -46,13 +45,12 @@ def create_module(
     writer = Writer(
         source.blocks | {(*BACKEND, "workspaces")},
         script_files.name,
-        complete=partial(_complete, source, variables),
+        complete=partial(_complete, source),
     )
-    tags_local = "resource_tags" if variables.are_null else "aether_resource_tags"
-    tag_resources(stack, source.tag_arguments, writer, tags_local)
+    tag_resources(stack, source.tag_arguments, writer)
     growing = _allow_more_ranges(stack, variables)
     if unprotected:
-        follow_protect(stack, source.document, unprotected, writer, variables.reference("protect"))
+        follow_protect(stack, source.document, unprotected, writer)
     add_module_id(stack)
     blocks = {
         "main.tf": list(_main_blocks(stack, source.order, writer)),
@@ -65,10 +63,7 @@ def create_module(
     tfvars = "".join(f"{each.name} = {each.default}\n" for each in used)
     if edits:
         tfvars = edits.merge(tfvars)
-    if variables.are_null:
-        blocks |= declare_null_inputs(used, growing)
-    else:
-        blocks |= declare_inputs(used, growing, tfvars)
+    blocks |= declare_inputs(used, growing, tfvars)
     blocks["variables.tf"] += _own_variable_blocks(stack, writer)
     texts = script_files.contents | {name: "\n\n".join(each) + "\n" for name, each in blocks.items() if each}
     texts[TFVARS] = tfvars
@@ -81,12 +76,12 @@ def _encode(texts: Mapping[str, str], source: SourceStack) -> dict[str, bytes]:
     return {path: text.encode() for path, text in texts.items()} | assets
 
 
-def _complete(source: SourceStack, variables: Variables, value: Any, text: str) -> str:
+def _complete(source: SourceStack, value: Any, text: str) -> str:
     """Add the module's variables and paths to the HCL of the values that take them."""
     if isinstance(value, Mapping) and value.get("managed-by") == "aether-infra":
-        return f"merge({text}, {variables.reference('tags')})"
+        return f"merge({text}, var.tags)"
     if isinstance(value, str) and LATEST_IMAGE.fullmatch(value):
-        return f"coalesce({variables.reference('image')}, {text})"
+        return f"coalesce(var.image, {text})"
     if isinstance(value, str) and value in source.assets:
         return f'"${{path.module}}/files/{Path(value).name}"'
     return text
@@ -98,11 +93,7 @@ def _allow_more_ranges(stack: dict[str, Any], variables: Variables) -> list[str]
         SUMMARY_OUTPUT, None
     )  # It names single ranges, but decides nothing.
     lists = [each for each in variables.all if each.name.endswith("_cidrs")]
-    growing = [
-        each.name
-        for each in lists
-        if allow_more_ranges(stack, variables.reference(each.name), len(each.value))
-    ]
+    growing = [each.name for each in lists if allow_more_ranges(stack, f"var.{each.name}", len(each.value))]
     if summary:
         stack["output"][SUMMARY_OUTPUT] = summary
     return growing
@@ -111,9 +102,7 @@ def _allow_more_ranges(stack: dict[str, Any], variables: Variables) -> list[str]
 def _find_used_variables(variables: Variables, text: str) -> list[Variable]:
     """The variables that the HCL refers to, and `protect`, which every module has."""
     return [
-        each
-        for each in variables.all
-        if each.name == "protect" or re.search(rf"\b{re.escape(variables.reference(each.name))}\b", text)
+        each for each in variables.all if each.name == "protect" or re.search(rf"\bvar\.{each.name}\b", text)
     ]
 
 

@@ -22,21 +22,17 @@ CHECK_STATE: Final = '${self.input.protected ? "echo The cluster is protected. &
 
 
 def follow_protect(
-    stack: dict[str, Any],
-    protected: Mapping[str, Any],
-    unprotected: Mapping[str, Any],
-    writer: Writer,
-    protect: str,
+    stack: dict[str, Any], protected: Mapping[str, Any], unprotected: Mapping[str, Any], writer: Writer
 ) -> None:
-    """Make a module's stack follow the expression `protect`, given the stacks for both values of `cloud.protect`."""
+    """Make a module's stack follow the variable `protect`, given the stacks for both values of `cloud.protect`."""
     for kind in stack.keys() & {"provider", "resource"}:
-        stack[kind] = _switch_values(stack[kind], protected[kind], unprotected.get(kind), writer, protect)
+        stack[kind] = _switch_values(stack[kind], protected[kind], unprotected.get(kind), writer)
     helpers = _find_helpers(stack)
     for name in helpers.keys() - _find_helpers(unprotected).keys():
         # Resetting a pin that is itself protected would block the apply. No variable affects such a pin.
         if f"{GUARD_TYPE}.{name}" not in helpers["protected"]["for_each"]:
-            _switch_conditions(helpers[name], protect)
-    _record_protect(stack, protect)
+            _switch_conditions(helpers[name])
+    _record_protect(stack)
 
 
 def override_blocks(stack: Mapping[str, Any], writer: Writer) -> Iterator[str]:
@@ -63,42 +59,38 @@ def _find_helpers(stack: Mapping[str, Any]) -> dict[str, Any]:
     return dict(stack.get("resource", {}).get(GUARD_TYPE, {}))
 
 
-def _switch_values(value: Any, protected: Any, unprotected: Any, writer: Writer, protect: str) -> Any:
+def _switch_values(value: Any, protected: Any, unprotected: Any, writer: Writer) -> Any:
     """Make each argument conditional that differs without protection, such as a cloud's own deletion protection."""
     if protected == unprotected or unprotected is None:
         return value
     if isinstance(value, dict):
         return value | {
-            name: _switch_values(value[name], protected.get(name), unprotected.get(name), writer, protect)
+            name: _switch_values(value[name], protected.get(name), unprotected.get(name), writer)
             for name in value.keys() - STATIC_ARGUMENTS
         }
     if isinstance(value, list) and any(isinstance(each, dict) for each in value):
         blocks = zip(value, protected, unprotected, strict=True)
-        return (
-            [_switch_values(*each, writer, protect) for each in blocks]
-            if len(value) == len(unprotected)
-            else value
-        )
+        return [_switch_values(*each, writer) for each in blocks] if len(value) == len(unprotected) else value
     if isinstance(value, bool):
-        return Expression(protect if value else f"!{protect}")
-    return Expression(f"{protect} ? {writer.value(value)} : {writer.value(unprotected)}")
+        return Expression("var.protect" if value else "!var.protect")
+    return Expression(f"var.protect ? {writer.value(value)} : {writer.value(unprotected)}")
 
 
-def _switch_conditions(block: dict[str, Any], protect: str) -> None:
+def _switch_conditions(block: dict[str, Any]) -> None:
     """Disable a check that only a protected stack has. A `count` would change its address."""
     for each in block.get("lifecycle", {}).get("postcondition", ()):
         condition = each["condition"][2:-1].removeprefix(MARK)
-        each["condition"] = f"${{!{protect} || ({condition})}}"
+        each["condition"] = f"${{!var.protect || ({condition})}}"
     if "value" in block.get("input", {}):  # A pin records its value anew when the protection returns.
         # A conditional would give the null a type, which differs from the state and would reset the pin.
-        block["triggers_replace"] = Expression(f'[null, "unprotected"][{protect} ? 0 : 1]')
+        block["triggers_replace"] = Expression('[null, "unprotected"][var.protect ? 0 : 1]')
 
 
-def _record_protect(stack: dict[str, Any], protect: str) -> None:
+def _record_protect(stack: dict[str, Any]) -> None:
     """Make the destroy guard record `protect`. An apply updates it last, and a destroy deletes it first."""
     if guard := _find_helpers(stack).get(DESTROY_GUARD):
         resources = stack["resource"]
-        guard["input"] = {"protected": Expression(protect)}
+        guard["input"] = {"protected": Expression("var.protect")}
         guard["depends_on"] = [
             f"{type_}.{name}" for type_, named in resources.items() for name in named if name != DESTROY_GUARD
         ]

@@ -60,12 +60,6 @@ class Variables:
     """Maps each probe value to the configured value and the expression that replaces it."""
     protect: bool = True
     """`cloud.protect`."""
-    are_null: bool = False
-    """Whether the module has the form of `compat_null_variables.py`."""
-
-    def reference(self, name: str) -> str:
-        """The expression for the value of a variable."""
-        return f"local.{name}" if self.are_null else f"var.{name}"
 
     @property
     def all(self) -> list[Variable]:
@@ -102,7 +96,7 @@ class Variables:
 
     def _add_variable(self, table: Table, name: str, core_nodes: int) -> None:
         value = getattr(table, name)
-        reference = self.reference(name)
+        reference = f"var.{name}"
         self.variables.append(Variable(name, docs_of(type(table))[name].partition(" Default:")[0], value))
         if isinstance(value, tuple):
             probes = tuple(self._replace(item, f"{reference}[{index}]") for index, item in enumerate(value))
@@ -122,7 +116,7 @@ class Variables:
         other: Any = f"{value}-variable{number}"
         if isinstance(value, int):
             other = 700 + 10 * number
-        elif expression == self.reference("domain"):  # stays in its DNS zone
+        elif expression == "var.domain":  # stays in its DNS zone
             other = f"variable{number}-{value}"
         elif re.fullmatch(r"[\d.]+/\d+", value):
             other = (

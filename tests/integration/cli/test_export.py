@@ -33,11 +33,14 @@ def call(*command: str, directory: Path) -> str:
 
 @pytest.fixture(scope="module")
 def module(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The exported module of a cluster on Fargate."""
+    """The exported module of a cluster on Fargate with workers."""
     if not shutil.which("terraform"):
         pytest.skip("needs terraform")
     directory = tmp_path_factory.mktemp("export") / "orders"
-    export_module(EXAMPLES / "aws.toml", directory)
+    config = directory.with_name("aether.toml")
+    example = (EXAMPLES / "aws.toml").read_text("utf-8")
+    config.write_text(example.replace("# worker_mode =", "worker_mode ="), "utf-8")
+    export_module(config, directory)
     return directory
 
 

@@ -45,21 +45,14 @@ def synthesize(directory: Path, *, protect: bool) -> SourceStack:
     return source
 
 
-@pytest.fixture
-def variables() -> Variables:
-    return Variables()
-
-
 @pytest.fixture(params=["terraform", pytest.param("tofu", marks=pytest.mark.weekly)])
-def module(
-    request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variables: Variables
-) -> Module:
+def module(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Module:
     """A protected module that has been applied."""
     executable = shutil.which(request.param) or pytest.skip(f"{request.param} is not installed")
     monkeypatch.setenv("TERRAFORM_BINARY_NAME", executable)
     source = synthesize(tmp_path / "protected", protect=True)
     files = create_module(
-        source, source.document, variables, synthesize(tmp_path / "unprotected", protect=False).document
+        source, source.document, Variables(), synthesize(tmp_path / "unprotected", protect=False).document
     )
     section = load_config(EXAMPLES / "kubernetes.toml").sections["kubernetes"]
     module = Module(tmp_path / "my module")
@@ -151,7 +144,6 @@ def test_both_modules_must_be_unprotected(module: Module) -> None:
     assert read_resources(module) == read_resources(workload) == []
 
 
-@pytest.mark.parametrize("variables", [Variables(), Variables(are_null=True)], ids=["plain", "0.11.0"])
 def test_a_state_without_guards_is_not_taken_for_unprotected(module: Module) -> None:
     module.run("$TERRAFORM_BINARY_NAME state rm terraform_data.aether-destroy-guard")
     module.set("protect", "protect=false")

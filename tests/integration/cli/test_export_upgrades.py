@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
+import re
 import sys
 from pathlib import Path
 
 import pytest
 from exported_module import Module
-from previous_release import NO_HISTORY, extract_release, has_release
+from previous_release import NO_HISTORY, PREVIOUS, extract_release, has_release
 from real_terraform import find_mirror
 
 from aether_infra.cli.main import run
@@ -41,8 +42,9 @@ def apply_with_an_edit(module: Module) -> list[object]:
     return resource["instances"][0]["attributes"]["input"]["value"]
 
 
-def test_the_variables_and_own_locals_of_0_10_0_keep_their_values(module: Module) -> None:
-    export_with("0.10.0")
+@pytest.mark.parametrize("release", ["0.10.0", PREVIOUS])
+def test_the_variables_and_own_locals_keep_their_values(module: Module, release: str) -> None:
+    export_with(release)
     text = 'locals { tags = "ours" }\n' + RESOURCE % "var.protect, var.image, local.tags"
     Path("shop/values.tf").write_text(text, "utf-8")
     assert apply_with_an_edit(module) == [True, "node:2", "ours"]
@@ -50,28 +52,40 @@ def test_the_variables_and_own_locals_of_0_10_0_keep_their_values(module: Module
     module.run(f"terraform init -upgrade; {IS_UNCHANGED}")
 
 
-def test_0_11_0_keeps_its_form_until_the_team_switches(
+def test_the_form_of_0_11_0_is_rejected_until_the_team_switches(
     module: Module, capsys: pytest.CaptureFixture[str]
 ) -> None:
     export_with("0.11.0")
-    team, values = Path("shop/team.tf"), Path("shop/values.tf")
-    original = RESOURCE % "local.protect, local.image" + "locals { guarded = var.protect }\n"
-    team.write_text(original, "utf-8")
+    team = Path("shop/team.tf")
+    team.write_text(RESOURCE % "local.protect, local.image", "utf-8")
     assert apply_with_an_edit(module) == [True, "node:2"]
-    before = values.read_bytes()
+    before = {path: path.read_bytes() for path in Path("shop").iterdir() if path.is_file()}
+    assert run(EXPORT) != 0
+    assert "replace local.NAME with var.NAME" in capsys.readouterr().err
+    assert {path: path.read_bytes() for path in before} == before
+
+    team.write_text(RESOURCE % "var.protect, var.image", "utf-8")
+    Path("shop/values.tf").unlink()
     assert run(EXPORT) == 0
-    warnings = capsys.readouterr().err
-    assert "team.tf uses var.protect" in warnings
-    assert "saved plan" in warnings
-    assert values.read_bytes() == before
+    assert 'kept your image = "node:2"' in capsys.readouterr().err
     module.run(f"terraform init -upgrade; {IS_UNCHANGED}")
 
-    team.write_text(original.replace("local.", "var."), "utf-8")
-    Module(Path.cwd()).run(warnings.rpartition("$ ")[2])
-    assert run(EXPORT) == 0
-    assert "0.11.0" not in capsys.readouterr().err
-    module.run(IS_UNCHANGED)
 
-    team.write_text(original, "utf-8")
-    export_with("0.11.0")
-    module.run(f"rm aether-tfvars.tf; terraform init -upgrade; {IS_UNCHANGED}")
+def test_an_edit_of_a_variable_that_needs_workers_is_reported(
+    module: Module, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """Up to 0.14.0, a file without a worker key had the variables `min_nodes` and `max_nodes`."""
+    config = Path("aether.toml")
+    config.write_text('cloud.image = "node:1"\ncloud.aws.region = "us-west-2"\n', "utf-8")
+    export_with("0.14.0")
+    module.set("max_nodes", "max_nodes = 12")
+    assert run(EXPORT) == 0
+    notes = capsys.readouterr().err
+    assert "removed min_nodes" in notes
+    assert "your max_nodes = 12 has no effect" in notes
+
+    config.write_text(config.read_text("utf-8") + "cloud.aws.max_nodes = 12\n", "utf-8")
+    assert run(EXPORT) == 0
+    assert "max_nodes" not in capsys.readouterr().err
+    assert "var.max_nodes" in Path("shop/main.tf").read_text("utf-8")
+    assert re.search(r"(?m)^max_nodes += 12$", Path("shop/aether.tfvars").read_text("utf-8"))

@@ -24,35 +24,26 @@ EDITED = (
     f'\ufeff{RESTRICTED} # office\r\nmax_nodes="7"\r\nprotect = null\r\ntags = {{\r\n  cost = 1 # ours\r\n}}'
 )
 EDITS = {"allowed_cidrs": ["192.0.2.0/24"], "max_nodes": 7, "tags": {"cost": "1"}}
-NULL_VARIABLES = pytest.mark.parametrize("are_null", [True], ids=["0.11.0"])
-BOTH_FORMS = pytest.mark.parametrize("are_null", [False, True], ids=["plain", "0.11.0"])
 CLIS = ["terraform", "tofu", "newest"]
 
 
-def export(directory: Path, *, are_null: bool = False) -> None:
+def export(directory: Path) -> None:
     keys = [Variable("allowed_cidrs", "Ranges.", ("0.0.0.0/0",)), Variable("max_nodes", "Limit.", 5)]
-    variables = Variables(keys, protect=False, are_null=are_null)
-    values = {name: f"${{{variables.reference(name)}}}" for name in EXPORTED}
+    variables = Variables(keys, protect=False)
+    values = {name: f"${{var.{name}}}" for name in EXPORTED}
     stack = {"terraform": {"required_providers": {}}, "resource": {}, "output": {"values": {"value": values}}}
     source = SourceStack(stack, {}, [], frozenset())
     write_module(create_module(source, source.document, variables, edits=Edits.read(directory)), directory)
 
 
-@pytest.fixture
-def are_null() -> bool:
-    return False
-
-
 @pytest.fixture(params=[CLIS[0], *(pytest.param(each, marks=pytest.mark.weekly) for each in CLIS[1:])])
-def module(
-    request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, are_null: bool
-) -> Module:
+def module(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Module:
     newest = Path(os.environ.get("PINNED_TOOLS", tmp_path), "bin/terraform")
     executable = shutil.which(newest if request.param == "newest" else request.param)
     monkeypatch.setenv(
         "TERRAFORM_BINARY_NAME", str(executable or pytest.skip(f"{request.param} is not installed"))
     )
-    export(tmp_path / "shop", are_null=are_null)
+    export(tmp_path / "shop")
     return Module(tmp_path / "shop")
 
 
@@ -86,10 +77,9 @@ def test_removing_a_kept_edit_is_an_edit(module: Module) -> None:
     assert read_values(module) == EXPORTED
 
 
-@BOTH_FORMS
-def test_a_callers_null_means_the_default(module: Module, tmp_path: Path, *, are_null: bool) -> None:
+def test_a_callers_null_means_the_default(module: Module, tmp_path: Path) -> None:
     module.set("image", 'image = "node:2"')
-    export(module.directory, are_null=are_null)
+    export(module.directory)
     caller = {
         "module": {"shop": {"source": "./shop", **dict.fromkeys(EXPORTED)}},
         "output": {"values": {"value": "${module.shop.values}"}},
@@ -127,16 +117,7 @@ def test_a_saved_plan_applies_its_own_values_in_another_checkout(module: Module,
     assert "input = 7" in clone.run("$TERRAFORM_BINARY_NAME show")
 
 
-@NULL_VARIABLES
-@pytest.mark.parametrize("options", ["", "-var-file=aether.tfvars"])
-def test_the_file_means_the_same_with_and_without_the_option(module: Module, options: str) -> None:
-    (module.directory / "aether.tfvars").write_bytes(EDITED.encode())
-    assert "aether.tfvars" not in module.run(f"{APPLY} {options}")
-    assert read_values(module) == EXPORTED | EDITS
-
-
-@BOTH_FORMS
-def test_a_child_module_gets_an_edit(module: Module, tmp_path: Path, *, are_null: bool) -> None:
+def test_a_child_module_gets_an_edit(module: Module, tmp_path: Path) -> None:
     module.set("allowed_cidrs", RESTRICTED)
     caller = {
         "module": {"shop": {"source": "./shop", "max_nodes": 9}},
@@ -145,25 +126,12 @@ def test_a_child_module_gets_an_edit(module: Module, tmp_path: Path, *, are_null
     (tmp_path / "main.tf.json").write_text(json.dumps(caller), "utf-8")
     root = Module(tmp_path)
     root.run("$TERRAFORM_BINARY_NAME init")
-    if not are_null:
-        assert "Export the module again" in root.run(APPLY, code=1)
-        export(module.directory)
+    assert "Export the module again" in root.run(APPLY, code=1)
+    export(module.directory)
     root.run(APPLY)
     assert read_values(root) == EXPORTED | {"allowed_cidrs": ["192.0.2.0/24"], "max_nodes": 9}
 
 
-@NULL_VARIABLES
-def test_other_sources_take_precedence_and_an_ignored_edit_gives_a_warning(module: Module) -> None:
-    (module.directory / "terraform.tfvars").write_text(RESTRICTED, "utf-8")
-    module.set("max_nodes", 'max_nodes = 7\nimgae = "node:2"')
-    output = module.run(f"TF_VAR_max_nodes=5 {APPLY}")
-    assert read_values(module) == EXPORTED | {"allowed_cidrs": ["192.0.2.0/24"]}
-    assert "Your edit of max_nodes in aether.tfvars has no effect" in output
-    assert "aether.tfvars sets imgae" in output
-    assert "edit of allowed_cidrs" not in output
-
-
-@BOTH_FORMS
 @pytest.mark.parametrize(
     ("text", "message"),
     [
@@ -173,15 +141,14 @@ def test_other_sources_take_precedence_and_an_ignored_edit_gives_a_warning(modul
         ("protect = true", "This module has no guards"),
     ],
 )
-def test_an_invalid_file_stops_the_plan(module: Module, text: str, message: str, *, are_null: bool) -> None:
+def test_an_invalid_file_stops_the_plan(module: Module, text: str, message: str) -> None:
     (module.directory / "aether.tfvars").write_text(text, "utf-8")
     output = module.run(APPLY, code=1)
-    if not are_null and "Your edit of" in output:
+    if "Your edit of" in output:
         output = module.run(f"{APPLY} -var-file=aether.tfvars", code=1)
     assert message in output
 
 
-@BOTH_FORMS
 def test_a_missing_file_stops_the_plan(module: Module) -> None:
     assert "An empty file gives the exported values" in module.run(f"rm aether.tfvars; {APPLY}", code=1)
     module.run(f"touch aether.tfvars; {APPLY}")
