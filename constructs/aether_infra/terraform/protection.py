@@ -16,17 +16,12 @@ from itertools import pairwise
 from typing import Any, Final
 
 from attrs import frozen
-from cdktf import TerraformElement, TerraformResource, TerraformStack
+from cdktf import TerraformResource, TerraformStack
 from constructs import Construct
 
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.terraform.block_lists import BlockListElement
 from aether_infra.terraform.builtin import resource_address
-from aether_infra.terraform.compat_separate_protections import (
-    keep_orphans,
-    release_separate,
-    separate_protection,
-)
 from aether_infra.terraform.component import is_own_stack
 from aether_infra.terraform.destroy_guard import guard_protected_stack, guard_unprotected_stack
 from aether_infra.terraform.moves import former_addresses
@@ -57,9 +52,8 @@ def add_protection(
         former: a previous address of the resource. The caller must add the `moved` block for the resource itself.
         pinned: a setting whose change would cause downtime. Terraform rejects a plan that sets, changes or removes it.
     """
-    previous = separate_protection(resource)
     Protection.of(resource).add(
-        _Protected(resource, previous, protect, tuple(parts), tuple(released_parts), former, pinned)
+        _Protected(resource, protect, tuple(parts), tuple(released_parts), former, pinned)
     )
 
 
@@ -73,7 +67,6 @@ class _Protected:
     """The arguments of `add_protection` for one resource."""
 
     resource: TerraformResource
-    previous: TerraformElement
     protect: bool
     parts: tuple[str, ...]
     released_parts: tuple[str, ...]
@@ -112,9 +105,6 @@ class _Protected:
         released = [f"{self.address}[{part}]" for part in self.released_parts]
         if not self.protect:
             released += self.keys
-            moves.append(release_separate(self.resource))
-        elif not self.former:
-            moves.append((self.previous.friendly_unique_id, f'{ID}["{addresses[0]}"]'))
         # `unprotected` is not in the configuration, so Terraform deletes instances that move there.
         return [*((f'{ID}["{key}"]', f'unprotected["{key}"]') for key in released), *moves]
 
@@ -124,7 +114,6 @@ class Protection(BlockListElement):
 
     Attributes:
         enabled: whether the stack has the protection resource. If so, removing every resource is rejected too.
-        keeps_orphans: whether to apply `keep_orphans`, which knows only the stacks of a configuration.
         prerequisites: the addresses of checks that come first. If one fails, its error is not buried under one for
             each resource that seems to be missing.
     """
@@ -135,7 +124,6 @@ class Protection(BlockListElement):
         if not is_own_stack(stack):
             add_validation(self, self._protect_imports)
         self.enabled = False
-        self.keeps_orphans = False
         self.prerequisites: list[str] = []
         self._entries: list[_Protected] = []
 
@@ -175,8 +163,6 @@ class Protection(BlockListElement):
             moved += entry.list_moves()
             if entry.protect:
                 ids.update(dict.fromkeys(entry.keys, entry.trigger))
-        if self.keeps_orphans:
-            moved += keep_orphans({old for old, _ in moved}, ID)
         protected: dict[str, Any] = {
             "for_each": ids,
             "triggers_replace": {"id": "${each.value}"},
@@ -184,11 +170,10 @@ class Protection(BlockListElement):
         }
         if self.prerequisites:
             protected["depends_on"] = self.prerequisites
+        blocks = [{"from": f"{TYPE}.{old}", "to": f"{TYPE}.{new}"} for old, new in moved]
         return {
             "resource": {TYPE: {ID: protected, **guard_protected_stack(f"{TYPE}.{ID}")}},
-            **self._list_blocks(
-                moved=[{"from": f"{TYPE}.{old}", "to": f"{TYPE}.{new}"} for old, new in moved]
-            ),
+            **(self._list_blocks(moved=blocks) if blocks else {}),
         }
 
     def to_hcl_terraform(self) -> Any:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 from collections.abc import Callable, Iterator
 from functools import reduce
@@ -124,18 +125,17 @@ def test_pods_of_a_stateful_set_are_protected(deploy: Plan) -> None:
     assert not rejects(deploy, pods(3))
 
 
-def test_a_state_of_version_0_1_0_stays_protected(deploy: Plan) -> None:
+def test_a_state_of_version_0_1_0_is_protected_after_its_upgrade(deploy: Plan) -> None:
     def old(stack: TerraformStack) -> None:
         node = DataResource(stack, "node", triggers_replace={"zone": "a"})
         lifecycle = TerraformResourceLifecycle(prevent_destroy=True)
         DataResource(node, "protection", triggers_replace={"id": f"${{{node.fqn}.id}}"}, lifecycle=lifecycle)
 
     deploy(old)
-    plan = deploy(nodes("node"), "plan")
-    assert "Plan: 1 to add, 0 to change, 0 to destroy" in plan
-    assert '+ resource "terraform_data" "aether-destroy-guard"' in plan
+    output = deploy(nodes("node"))
+    assert "2 added, 0 changed, 1 destroyed" in output
+    assert re.search(r"terraform_data\.node_protection_\w+: Destruction complete", output)
     assert rejects(deploy, nodes("node", zone="b"))
-    assert rejects(deploy, both(old, nodes("other"))) is False
 
 
 def test_protection_follows_every_kind_of_move(deploy: Plan) -> None:
