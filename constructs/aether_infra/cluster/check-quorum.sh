@@ -14,7 +14,7 @@ fetch() { # host and port, path
     LC_ALL=C timeout 3 wget -O /dev/null "http://$1/$2" 2>&1
 }
 observe() { # host
-    # During an election, before 0.7.0, and for an Aether with an unknown API, a supervisor publishes only `serving`.
+    # During an election, and for an Aether with an unknown API, a supervisor publishes only `serving`.
     for flag in member serving; do
         error=$(fetch "$1:$HEALTH_PORT" "$flag") && echo up && return
         case $error in

@@ -1,6 +1,6 @@
 """The dialects of Aether's management API. No other module tests a version of Aether to choose a request.
 
-The dialects 0.8 and 1.0-alpha were recorded from running nodes. The others come from these files in
+The dialect 1.0-alpha was recorded from running nodes. The others come from these files in
 https://github.com/pragmaticalabs/pragmatica, below `aether/` (as of 2026-12):
 
 - 1.0-rc1: `ManagementRoute.java` before the `/api/v1` prefix
@@ -29,8 +29,6 @@ class Routes:
     prometheus_metrics: str = ""
     """One node's metrics in the text format of Prometheus."""
     topology: str = ""
-    roles: str = ""
-    """Whether each node votes (`CORE`) or not. Set only where a new worker votes until the leader demotes it."""
     node_routes: str = ""
     """The application routes that one node knows. Send the request to that node."""
     routes: str = ""
@@ -146,7 +144,6 @@ _ALPHA_ROUTES: Final = Routes(
     metrics="/metrics",
     prometheus_metrics="/metrics/prometheus",
     topology="/cluster/topology",
-    roles="/nodes",
     node_routes="/node/routes",
     routes="/node/routes",
     lifecycles="/nodes/lifecycle",
@@ -170,7 +167,6 @@ _RC1_ROUTES: Final = evolve(
     _ALPHA_ROUTES,
     status="/nodes/status",
     node_status="/nodes/status/{}",
-    roles="",
     node_routes="/nodes/routes/{}",
     routes="/routes",
     lifecycle="/nodes/lifecycle/{}",

@@ -68,8 +68,3 @@ class Membership:
     def has_leader(self) -> bool:
         """Whether the observer can speak for the cluster. One that is cut off lists nobody, and can name a leader."""
         return self.has_quorum and self.leader in self.connected
-
-    @property
-    def workers(self) -> int:
-        """The number of connected workers."""
-        return len({*self.connected} - {*self.core})

@@ -6,7 +6,7 @@ A worker serves its report on its health port. Whenever the report changes, the 
 key `aether-infra.worker.ID`, except during a deployment or the start of a core node. A worker that stops on purpose
 writes `ADDRESS stopped TIME` instead, which the leader removes some minutes later.
 
-Since 0.14.0, the key also names the versions that the worker cannot start. Earlier CLIs show them in the reason:
+The key also names the versions that the worker cannot start:
 
     [generation GENERATION: APPLICATION does not start: PERCENT-ENCODED CAUSE; ...]
 

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 from typing import Final
@@ -23,7 +22,6 @@ from aether_infra.cluster.dialects import ALPHA, Dialect
 from aether_infra.cluster.java import build_agent, print_command
 from aether_infra.cluster.scripts import strip_comments
 from aether_infra.cluster.supervisor import api_variables, protocol_variables
-from aether_infra.cluster.tags import Role
 
 PROCESS_SCRIPTS: Final = (
     "timeouts.sh",
@@ -56,13 +54,12 @@ SHARED_SCRIPTS: Final = (
     "measure-cpu.sh",
     "probe-writes.sh",
     "report-jvm.sh",
-    "remove-jvm-keys.sh",
     "find-problems.sh",
     "clean-tmp.sh",
     "publish-metrics.sh",
     "report-node.sh",
 )
-"""The scripts of both supervisors whose node joins a cluster."""
+"""The scripts of both supervisors of core nodes."""
 POD_SCRIPT: Final = "gate-pod.sh"
 """The script that only Kubernetes needs."""
 FIXED_ID_SCRIPTS: Final = (
@@ -78,8 +75,6 @@ FIXED_ID_SCRIPTS: Final = (
     "compare-state.sh",
     "track-start.sh",
     "decide-node.sh",
-    "admit-worker.sh",
-    "observe-worker.sh",
     "forget-workers.sh",
     "watch-node.sh",
     "wait-for-turn.sh",
@@ -122,20 +117,6 @@ STANDALONE_SCRIPTS: Final = (
 """The supervisor of a standalone worker. No other one contains the agent that lets a node vote alone."""
 PROXY_SCRIPTS: Final = ("proxy-timeouts.sh", "run-proxy.sh")
 """The scripts that only a cluster with `max_concurrent_requests` needs."""
-ROLE_SCRIPTS: Final[Mapping[Role, tuple[str, ...]]] = {
-    "core": (
-        "blueprints.sh",
-        "change-applications.sh",
-        "track-plan.sh",
-        "converge-applications.sh",
-        "share-record.sh",
-        "keep-applications.sh",
-        "compare-state.sh",
-        "forget-workers.sh",
-    ),
-    "worker": ("admit-worker.sh", "observe-worker.sh", "remove-jvm-keys.sh"),
-}
-"""The scripts that only some roles get. Other scripts call their functions only after they have checked the role."""
 INCLUDES_COMMAND: Final = re.compile(r"\bincludes ([\w-]+\.sh)")
 """How a script asks whether its supervisor has another one."""
 AWK_COMMAND: Final = re.compile(r"\bawk(?P<variables>(?: -v .*?)?)(?P<files>(?: -f [\w-]+\.awk)+)")
@@ -159,14 +140,6 @@ def add_proxy_script(names: tuple[str, ...]) -> tuple[str, ...]:
     """The scripts of a supervisor that also runs the proxy."""
     *functions, main = names
     return (*functions, *PROXY_SCRIPTS, main)
-
-
-def select_role_scripts(names: tuple[str, ...], role: Role) -> tuple[str, ...]:
-    """The scripts of a supervisor, without those that only other roles need."""
-    if names == SLOT_SCRIPTS:  # A slot of any role copies the applications.
-        return names
-    unused = {name for each in ROLE_SCRIPTS.values() for name in each} - {*ROLE_SCRIPTS[role]}
-    return tuple(name for name in names if name not in unused)
 
 
 def join_scripts(names: tuple[str, ...], dialect: Dialect = ALPHA) -> str:

@@ -113,6 +113,12 @@ count_live_voters() { # this node included, and retiring ones excluded
         for host in $voter_hosts; do is_live "$host" && echo "$host"; done | grep -c .
     fi
 }
+# Aether lets a node outside the peer list vote until the leader demotes it, so that node could form a second quorum.
+require_core_node() {
+    if [ "$is_core" = yes ]; then return; fi
+    log "the node cannot start: NODE_ID '$NODE_ID' is not in CLUSTER_PEERS, but it has the supervisor of a core node"
+    exit 1
+}
 
 # Parse the peer list, which contains only core nodes.
 core_peers=$(echo "$CLUSTER_PEERS" | tr , '\n')

@@ -30,7 +30,6 @@ lead_applications() { # the ids of the connected nodes, their reports
 # One round on a core node that is connected to its cluster. Sets `is_changing` if the next one should follow soon.
 keep_applications() { # the leader's id, the ids of the connected nodes
     is_changing=no
-    [ -n "$API_CONFIG_OVERRIDES" ] || return
     if [ "$1" != "$last_leader" ]; then
         # Nobody can renew a lock during an election, so its time starts again.
         last_leader=$1 last_locks=''
@@ -71,7 +70,7 @@ run_keeper_round() {
 }
 keep_node_applications() {
     while :; do
-        if [ -n "$API_CONFIG_OVERRIDES" ] && [ -e /tmp/connected ] && [ ! -e /tmp/writes-failing ]; then
+        if [ -e /tmp/connected ] && [ ! -e /tmp/writes-failing ]; then
             run_keeper_round
         else
             is_changing=yes

@@ -2,7 +2,7 @@
 #
 # /tmp/metrics-agent.txt  has the lines that the agent has reported in this process. It is empty if Java has not loaded it
 #
-# Reads: AETHER_INFRA_METRICS_AGENT API_KEEPS_METHOD_HISTORY JAVA_TOOL_OPTIONS
+# Reads: API_KEEPS_METHOD_HISTORY JAVA_TOOL_OPTIONS
 # Sets: JAVA_TOOL_OPTIONS
 
 AGENT_JAR=/tmp/metrics-agent.jar
@@ -10,7 +10,7 @@ AGENT_REPORT=/tmp/metrics-agent.txt
 can_load_agent=yes
 
 wants_agent() {
-    [ -n "$API_KEEPS_METHOD_HISTORY" ] && [ "$AETHER_INFRA_METRICS_AGENT" != false ]
+    [ -n "$API_KEEPS_METHOD_HISTORY" ]
 }
 # Every JVM reads this variable, also that of a custom command. Call it in the node's subshell.
 add_agent_option() {

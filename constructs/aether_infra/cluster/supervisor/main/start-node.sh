@@ -1,8 +1,8 @@
-# Run an Aether node, and restart it if it cannot recover. $@ is the command that starts the node; default: Java.
+# Run a core node, and restart it if it cannot recover. $@ is the command that starts the node; default: Java.
 #
-# Reads: DRAIN_SECONDS KILL_TIMEOUT NODE_ID RETIRE_STAGGER SHORT_KILL_TIMEOUT is_core is_retiring java later_count
-#   reason restarts size status
-# Sets: CORE_MAX NODE_ID java reason restarts
+# Reads: DRAIN_SECONDS KILL_TIMEOUT RETIRE_STAGGER SHORT_KILL_TIMEOUT is_retiring java later_count reason restarts size
+#   status
+# Sets: CORE_MAX java reason restarts
 
 terminate_node() {
     trap '' TERM
@@ -23,9 +23,9 @@ terminate_node() {
 run_node() { # the command that starts the node; default: Java
     launch_node "$@"
     start_part watcher watch_node
-    if [ "$is_core" = yes ]; then start_part keeper keep_node_applications; fi
+    start_part keeper keep_node_applications
     while is_node_running && [ ! -e /tmp/restart ]; do supervise_for 1; done
-    if [ "$is_core" = no ] || [ -e /tmp/reform ]; then stop_node "$SHORT_KILL_TIMEOUT"; else stop_node "$KILL_TIMEOUT"; fi
+    if [ -e /tmp/reform ]; then stop_node "$SHORT_KILL_TIMEOUT"; else stop_node "$KILL_TIMEOUT"; fi
     if give_up_agent; then
         run_node "$@"
     elif [ -e /tmp/restart ]; then
@@ -42,15 +42,14 @@ exit_container() {
     exit "$status"
 }
 
-java='' restarts=0 given_id=$NODE_ID
+java='' restarts=0
+require_core_node
 trap terminate_node TERM # as process 1, a shell without a trap ignores SIGTERM
 rm -f /tmp/write-repairs /tmp/joined /tmp/joined-once # on Kubernetes, /tmp outlives the container
 prepare_node wc
 while :; do
     close_rollout_gate
     rm -f /tmp/joined-once /tmp/restart /tmp/writes-failing /tmp/unmanaged
-    # The tasks of a worker service have no id. The watcher must know it, so it is generated here and not by the node.
-    export NODE_ID="${given_id:-worker-$(cut -c 1-8 /proc/sys/kernel/random/uuid)}"
     wait_until_listed
     wait_for_turn
     rm -f /tmp/repair /tmp/reform

@@ -1,7 +1,7 @@
 # Delay the start of a node until the others can accept it, and so that no two core nodes start at the same moment.
 #
 # Reads: CORE_MAX LIVE_STAGGER NODE_ID PREVIOUS_NODE_TIMEOUT REFORM_STAGGER REJOIN_SECONDS START_STAGGER core earlier
-#   is_core later leader members position
+#   later leader members position
 # Sets: nothing
 
 # A node that returns while it is still ON_DUTY may never become active: see `relieve_dead_leader`.
@@ -64,8 +64,6 @@ wait_to_reform() {
     rm -f /tmp/health/waiting
 }
 wait_for_turn() {
-    if [ "$is_core" = no ]; then wait_for_agreement; fi
-    if [ "$is_core" = no ] || [ "$REJOIN_SECONDS" = 0 ]; then return; fi
     report_unready 'it is waiting for its turn to join'
     if [ -e /tmp/reform ] && [ "$(count has_supervisor)" = $((core - 1)) ]; then
         wait_to_reform

@@ -4,7 +4,7 @@
 # deletes. A node that has lost the state starts a new epoch, and never gets the earlier keys, nor does one that copies it.
 # A node that has only missed the write of that key still has the epoch, and writes the key again.
 #
-# Reads: API_CONFIG API_CONFIG_OVERRIDES KEY_EPOCH KEY_ORIGIN KNOWN_PROBLEMS NODE_ID PROBE_INTERVAL is_core others
+# Reads: API_CONFIG_OVERRIDES KEY_EPOCH KEY_ORIGIN KNOWN_PROBLEMS NODE_ID PROBE_INTERVAL others
 # Sets: KNOWN_PROBLEMS probed_at
 
 KNOWN_PROBLEMS="$KNOWN_PROBLEMS lost-state"
@@ -36,7 +36,6 @@ is_still_missing() { # the epoch that was missing before
     [ -n "$1" ] && [ "$1" = "$missing_origin" ]
 }
 compare_state() {
-    [ "$is_core" = yes ] && [ -n "$API_CONFIG" ] || return
     if [ ! -e /tmp/connected ]; then
         compared_at=0 missing_origin=''
         set_flag /tmp/health/lost-state false

@@ -3,14 +3,12 @@
 # /tmp/writes-failing  says since when this core node cannot write
 # /tmp/write-repairs   has a line for each time that the node was restarted for that reason
 #
-# Reads: API_CONFIG API_CONFIG_OVERRIDES CORE_MAX KEY_PREFIX KEY_PROBE NODE_ID PROBE_INTERVAL REQUEST_TIMEOUT
-#   cpu_percent is_core probed_at
+# Reads: API_CONFIG_OVERRIDES CORE_MAX KEY_PREFIX KEY_PROBE NODE_ID PROBE_INTERVAL REQUEST_TIMEOUT cpu_percent probed_at
 # Sets: probed_at
 
 # A new cluster has no keys, and a write would compete with its first election. The request also tests the admin key.
 can_probe_writes() {
-    [ "$is_core" = yes ] && [ -n "$API_CONFIG" ] &&
-        admin_request "$API_CONFIG_OVERRIDES" -T "$REQUEST_TIMEOUT" -t 1 | json_rows | grep -q "^$KEY_PREFIX"
+    admin_request "$API_CONFIG_OVERRIDES" -T "$REQUEST_TIMEOUT" -t 1 | json_rows | grep -q "^$KEY_PREFIX"
 }
 # A node sometimes never reports the outcome of a write that has succeeded.
 write_probe() { # value

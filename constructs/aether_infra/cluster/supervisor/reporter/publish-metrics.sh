@@ -40,7 +40,7 @@ print_metrics() {
         flag_gauge "problem{cause=\"$problem\"}" [ -e "/tmp/health/$problem" ]
     done
     if [ -n "$cpu_percent" ]; then print_gauge cpu_utilization "${cpu_percent}e-2"; fi
-    if [ "$is_core" = yes ] && [ -n "$API_SLICES" ]; then
+    if [ "$is_core" = yes ]; then
         flag_gauge storage_writable can_save
         flag_gauge writes_failing [ -e /tmp/writes-failing ]
         echo "$application_gauges"
@@ -51,12 +51,12 @@ print_metrics() {
 }
 read_node_metrics() { # sets `node_metrics`
     node_metrics=''
-    [ -n "$API_PROMETHEUS_METRICS" ] && response=$(get 127.0.0.1 "$API_PROMETHEUS_METRICS") || return
+    response=$(get 127.0.0.1 "$API_PROMETHEUS_METRICS") || return
     node_metrics=$(printf '%s\n' "$response" | awk -f node-metrics.awk)
     set_flag /tmp/health/heap [ $? = 1 ]
 }
 publish_metrics() {
-    if [ "$is_core" = yes ] && [ -n "$API_SLICES" ]; then observe_application_gauges; fi
+    if [ "$is_core" = yes ]; then observe_application_gauges; fi
     read_node_metrics
     own_metrics=$(print_metrics)
     if printf '%s\n' "$own_metrics" "$node_metrics" 2>/dev/null >/tmp/metrics; then

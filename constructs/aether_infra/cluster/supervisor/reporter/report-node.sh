@@ -2,8 +2,8 @@
 #
 # The CLI reaches only the management API, so it reads the keys `problems.ID`, `restarts.ID` and `serving.ID`.
 #
-# Reads: API_CONFIG API_REUSES_IDS DRAIN_CHECKS INTERVAL_SECONDS KEY_PROBLEMS KEY_RESTARTS KEY_SERVING KNOWN_PROBLEMS
-#   NODE_ID PROBLEM_INTERVAL PROBLEM_LOG_INTERVAL REPORT_INTERVAL history is_core probed_at problem problems
+# Reads: API_REUSES_IDS DRAIN_CHECKS INTERVAL_SECONDS KEY_PROBLEMS KEY_RESTARTS KEY_SERVING KNOWN_PROBLEMS NODE_ID
+#   PROBLEM_INTERVAL PROBLEM_LOG_INTERVAL REPORT_INTERVAL history is_core probed_at problem problems
 # Sets: history problem problems
 
 list_problems() { # sets `problems`
@@ -22,9 +22,9 @@ log_problems() {
     logged_at=$(now)
     log "problems: ${problems:--}"
 }
-# Only changes are written, because nobody knows when a worker starts.
+# Only changes are written, because a write can disturb a node that is starting.
 write_reports() {
-    [ "$is_core" = yes ] && [ -n "$API_CONFIG" ] && [ -e /tmp/connected ] || return
+    [ "$is_core" = yes ] && [ -e /tmp/connected ] || return
     history='' join_time=''
     if [ -n "$API_REUSES_IDS" ]; then join_time=$(date -r /tmp/joined-once +%s 2>/dev/null); fi
     if [ -s /tmp/restarts ]; then history=$(tr -c ' !#-[]-~' ';' </tmp/restarts); fi

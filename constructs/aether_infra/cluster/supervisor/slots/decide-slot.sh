@@ -1,13 +1,11 @@
 # Decide when a slot starts and stops its process, from the variables that `count_slots` sets. No function has side effects.
 #
-# Reads: SLOT_MIXED_SECONDS SLOT_UNHEALTHY_SECONDS api gone ids is_core is_retiring is_retry_requested is_rolling
-#   offered running same same_running slot_state total waiting
+# Reads: SLOT_MIXED_SECONDS SLOT_UNHEALTHY_SECONDS api gone ids is_retiring is_retry_requested is_rolling offered
+#   running same same_running slot_state total waiting
 # Sets: nothing
 
 decide_waiting() { # seconds since an id has changed; prints start, degraded or wait
-    if [ "$is_core" = no ]; then
-        if is_quorum "$running" "$total"; then echo start; else echo wait; fi
-    elif [ "$is_retiring" = yes ]; then
+    if [ "$is_retiring" = yes ]; then
         echo wait
     elif [ "$offered" = "$ids" ] || [ "$same" = "$total" ]; then
         echo start
@@ -29,7 +27,7 @@ decide_running() { # seconds since it was last healthy; prints why the process m
         echo "a rollout has replaced another core node"
     elif is_quorum "$gone" "$total"; then
         echo "the cluster has lost its quorum"
-    elif [ "$is_core" = yes ] && [ "$slot_state" = starting ] && [ "$gone" -gt 0 ] && ! is_quorum "$running" "$total"; then
+    elif [ "$slot_state" = starting ] && [ "$gone" -gt 0 ] && ! is_quorum "$running" "$total"; then
         echo "another core node stopped before the cluster had formed"
     elif [ "$1" -ge "$SLOT_UNHEALTHY_SECONDS" ] && [ "$api" != unknown ]; then
         echo "it has not been healthy for $1 seconds"

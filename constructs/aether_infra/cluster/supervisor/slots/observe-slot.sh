@@ -1,7 +1,7 @@
 # Observe the process of a slot.
 #
 # Reads: API_PROBE API_STATUS HTTP_ERROR MANAGEMENT_PORT READINESS_PATH REQUEST_TIMEOUT UNKNOWN_API_TIMEOUT
-#   WGET_KEY_FILE api is_core leader started_at
+#   WGET_KEY_FILE api leader started_at
 # Sets: api health
 
 # A later release may keep a probe but move the status. Its nodes would look leaderless, and be restarted.
@@ -21,20 +21,18 @@ observe_process() { # sets `health`: down, unknown-api (live, but not ready), un
     fi
     if [ "$api" = unknown ]; then
         health=unknown-api
-        if ! get 127.0.0.1 "$READINESS_PATH" >/dev/null && [ "$is_core" = yes ]; then return; fi
+        if ! get 127.0.0.1 "$READINESS_PATH" >/dev/null; then return; fi
         # A busy node may miss the first probes.
         if [ "$(seconds_since "$started_at")" -lt "$UNKNOWN_API_TIMEOUT" ]; then return; fi
         log_once "the node has an unknown management API: using its health checks only, and never restarting it"
         health=healthy
         return
     fi
-    if [ "$is_core" = yes ]; then
-        get 127.0.0.1 "$READINESS_PATH" >/dev/null
-        case $? in
-        0) ;;
-        "$HTTP_ERROR") health=unready && return ;;
-        *) return ;;
-        esac
-    fi
+    get 127.0.0.1 "$READINESS_PATH" >/dev/null
+    case $? in
+    0) ;;
+    "$HTTP_ERROR") health=unready && return ;;
+    *) return ;;
+    esac
     if read_status 127.0.0.1 && [ "$leader" != none ]; then health=healthy; else health=leaderless; fi
 }

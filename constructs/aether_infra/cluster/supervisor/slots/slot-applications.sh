@@ -1,7 +1,7 @@
 # Carry the applications from one cluster of slots to the next.
 #
-# Reads: API_CONFIG_OVERRIDES API_EARLIER_CONFIG_OVERRIDES FAST_INTERVAL JOIN_TIMEOUT KEY_APPLIED KEY_DESIRED is_core
-#   others record
+# Reads: API_CONFIG_OVERRIDES API_EARLIER_CONFIG_OVERRIDES FAST_INTERVAL JOIN_TIMEOUT KEY_APPLIED KEY_DESIRED others
+#   record
 # Sets: overrides record
 
 copy_applications() ( # A slot without a volume would otherwise enter the next cluster empty.
@@ -29,7 +29,7 @@ is_restored() {
 keep_slot_applications() {
     joined_at=$(now)
     while :; do
-        if [ "$is_core" = yes ]; then run_keeper_round; fi
+        run_keeper_round
         if [ -e /tmp/slot-restored ]; then
             await_next_round
         else

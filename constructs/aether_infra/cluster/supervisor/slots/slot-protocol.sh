@@ -29,7 +29,7 @@ slot_fingerprint() {
     } 2>/dev/null | sha256sum | cut -c 1-12
 }
 
-read_slots() { # one line for each core slot, empty if it does not respond
+read_slots() { # one line for each slot, empty if it does not respond
     for peer in $slot_peers; do
         if [ "${peer%%:*}" = "$slot" ]; then
             cat /tmp/health/slot
@@ -65,7 +65,7 @@ count_slot() { # state, id, fingerprint, origin, roster
     if [ "$4" != new ]; then survivors=$((survivors + 1)); fi
     if is_in_roster "$1" "$2" "$5"; then return; fi
     gone=$((gone + 1))
-    case $4 in retry-*) is_retry_requested=yes ;; esac
+    if [ "$4" = retry-0 ]; then is_retry_requested=yes; fi
 }
 # Sets the variables from which `decide-slot.sh` decides.
 count_slots() { # the output of read_slots

@@ -1,7 +1,7 @@
 # A slot without a process: wait until all slots can form a cluster, and let a rollout continue meanwhile.
 #
-# Reads: DEPARTURE_FILE JOIN_TIMEOUT SLOT_COPY_SECONDS SLOT_GATE_SECONDS SLOT_POLL_SECONDS has_started ids is_core
-#   offered responding running same same_stopping slot survivors total
+# Reads: DEPARTURE_FILE JOIN_TIMEOUT SLOT_COPY_SECONDS SLOT_GATE_SECONDS SLOT_POLL_SECONDS has_started ids responding
+#   running same same_stopping slot survivors total
 # Sets: NODE_ID formed_early has_started is_rolling roster
 
 log_waiting() { # the output of decide_waiting
@@ -13,7 +13,7 @@ log_waiting() { # the output of decide_waiting
 }
 # Replacing the next slot may end the quorum, and with it the last chance to copy. Fails if a copy was due, and failed.
 copy_while_possible() { # time
-    if [ "$is_core" = no ] || ! is_quorum "$running" "$total"; then return; fi
+    if ! is_quorum "$running" "$total"; then return; fi
     if [ -e /tmp/joined ] && [ $(($1 - copied_at)) -lt "$SLOT_COPY_SECONDS" ]; then return; fi
     copied_at=$1
     copy_applications
@@ -24,13 +24,13 @@ may_rollout_continue() { # seconds that the slot has waited, seconds that it mus
     ! misses_peers $((responding - 1)) && [ "$has_started" = no ] && [ "$same_stopping" = 0 ] && [ "$1" -ge "$2" ]
 }
 is_ready_while_waiting() { # the output of decide_waiting
-    [ -e /tmp/joined ] && [ "$1" = wait ] && [ "$is_core" = yes ]
+    [ -e /tmp/joined ] && [ "$1" = wait ]
 }
 commit_to_roster() {
     rm -f /tmp/health/ready
     forget_note "$DEPARTURE_FILE"
     roster=$ids formed_early=no has_started=yes is_rolling=no
-    if [ "$is_core" = no ]; then roster=$offered; elif [ "$survivors" -gt 0 ]; then formed_early=yes; fi
+    if [ "$survivors" -gt 0 ]; then formed_early=yes; fi
     publish_slot starting
 }
 wait_for_roster() {

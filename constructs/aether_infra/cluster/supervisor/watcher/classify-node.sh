@@ -1,17 +1,11 @@
 # Sum up the variables that `observe-node.sh` sets as one state. No function here has side effects.
 #
-# Reads: INTERVAL_SECONDS START_SECONDS api connections has_joined has_quorum inactive is_alive is_busy is_core
-#   is_deaf is_ready leader led_peers live_peers misses_connection next_size restarts size state state_seconds
-#   strangers stuck_seconds uptime
+# Reads: INTERVAL_SECONDS START_SECONDS api connections has_joined has_quorum inactive is_alive is_busy is_deaf is_ready
+#   leader led_peers live_peers misses_connection next_size restarts size state state_seconds stuck_seconds uptime
 # Sets: nothing
 
-# A worker never reconnects to a core node that has restarted. Those may have no leader until the worker restarts too:
-# see `repair-writes.sh`.
-is_stranded_worker() {
-    [ "$is_core" = no ] && [ "$has_joined" = yes ] && are_enough_peers "$live_peers" && ! are_enough_peers $((live_peers - strangers))
-}
-are_enough_peers() { # number of other core nodes; a core node also counts itself
-    if [ "$is_core" = yes ]; then is_quorum $(($1 + 1)) "$size"; else is_quorum "$1" "$size"; fi
+are_enough_peers() { # number of other core nodes; this node also counts itself
+    is_quorum $(($1 + 1)) "$size"
 }
 has_majority_leader() {
     [ "$leader" != none ] && are_enough_peers "$connections"
@@ -23,7 +17,7 @@ is_voting_member() {
 can_elect() {
     if [ "$has_joined" = no ]; then [ "$live_peers" -ge $((size - 1)) ]; else are_enough_peers "$live_peers"; fi
 }
-# Prints the node's state. A new worker has one more: see `admit-worker.sh`.
+# Prints the node's state.
 #
 #   dead         it does not respond
 #   unknown      it responds, but not with an API that this supervisor can manage
@@ -41,9 +35,9 @@ classify_node() {
         echo busy
     elif has_majority_leader && [ "$misses_connection" = no ]; then
         echo connected
-    elif is_quorum "$led_peers" "$size" || is_stranded_worker; then
+    elif is_quorum "$led_peers" "$size"; then
         echo isolated
-    elif [ "$is_core" = yes ] && can_elect; then
+    elif can_elect; then
         echo leaderless
     else
         echo alone

@@ -24,11 +24,10 @@ function is_drained() {
     return number("idle") >= number("drain")
 }
 
-# Whether the node can respond for every application. A core node needs routes and links only to forward.
+# Whether the node can respond for every application. It needs routes and links only to forward.
 function has_applications() {
-    if (is("core") && is("lacks-copy")) return 0
-    if (is("core")) return !is("suspended") && (is("runs-all") || !(is("lost-routes") || is("lacks-link")))
-    return !is("lost-routes") && is("synced") && !is("draining")
+    if (is("lacks-copy") || is("suspended")) return 0
+    return is("runs-all") || !(is("lost-routes") || is("lacks-link"))
 }
 # One at a time, and the first core node last: the others find each other through it. A node that has had its turn
 # waits for all others. While a core node is away, a restart costs the quorum, so the election gets more time.
@@ -44,7 +43,7 @@ function is_about_to_restart() {
 }
 # A node gets traffic while it can respond for its applications as part of a quorum.
 function serves() {
-    if (state == "unknown") return is("unmanaged") && (is("ready") || !is("core")) # workers never report readiness
+    if (state == "unknown") return is("unmanaged") && is("ready")
     if (state == "busy") return is("serving")
     if (state == "dead" || state == "isolated" || is("deaf")) return 0
     return is("joined") && is("quorum") && has_applications() && !is_about_to_restart()
@@ -60,14 +59,10 @@ function decide_busy() {
 # A core node does not join without a slice that the others run, so that a rolling update stops there. It joins without an
 # application that runs nowhere in the end, so that an update can repair that.
 function decide_joining() {
-    if (is("core") && !is("runs-all") && (is("lacked-slice") || seconds < timeout)) return
+    if (!is("runs-all") && (is("lacked-slice") || seconds < timeout)) return
     if ((is("complete") && has_applications()) || seconds >= timeout) return "join"
 }
 function decide_connected() {
-    if (!is("core") && !has_applications() && !is("locked")) {
-        # Only a new process reads all routes again.
-        return is("joined") || has_lasted(number("routes-timeout")) ? "restart it lacks routes" : ""
-    }
     if (!is("joined")) return decide_joining()
     if (number("resize") && is_drained()) return "restart the cluster gets " fact["resize"] " core nodes"
 }
@@ -84,8 +79,6 @@ function decide_repair() {
     return is("writes") ? "repair it does not run " fact["inactive"] : "repair writes are failing"
 }
 function decide_action() {
-    if (is("split")) return "restart the core nodes no longer agree on a leader"
-    if (state == "voting") return seconds >= timeout ? "restart the leader has not demoted it to a worker" : ""
     if (state == "dead") return decide_dead()
     # Later releases never accept a node id again, so a restart would remove the node permanently.
     if (state == "unknown") return seconds >= timeout ? "fall-back" : ""

@@ -1,10 +1,9 @@
 # Pass the watcher's observations to `decide-node.awk`, which makes every decision about traffic and restarts.
 #
 # Reads: BUSY_TIMEOUT DEAD_TIMEOUT DRAIN_CHECKS INTERVAL_SECONDS ISOLATED_TIMEOUT JOIN_TIMEOUT KUBERNETES_SERVICE_HOST
-#   LEADERLESS_TIMEOUT MISSING_ROUTES_TIMEOUT START_SECONDS STUCK_TIMEOUT SYNCING_TIMEOUT UNKNOWN_API_TIMEOUT
-#   VOTING_TIMEOUT can_write has_joined has_quorum has_state idle_seconds inactive is_complete is_core is_cut_off
-#   is_deaf is_draining is_quorum_lost is_ready is_split is_suspended lacks_first lacks_link later_count leader
-#   leaderless_seconds links live_peers locks lost_routes next_size restarts runs_all size snapshot state
+#   LEADERLESS_TIMEOUT START_SECONDS STUCK_TIMEOUT SYNCING_TIMEOUT UNKNOWN_API_TIMEOUT can_write has_joined has_quorum
+#   idle_seconds inactive is_complete is_cut_off is_deaf is_quorum_lost is_ready is_suspended lacks_first lacks_link
+#   later_count leader leaderless_seconds links live_peers lost_routes next_size restarts runs_all size snapshot state
 #   state_seconds stuck_seconds uptime
 # Sets: reason should_serve snapshot
 
@@ -24,7 +23,6 @@ find_state_timeout() { # sets `state_timeout`
     connected) state_timeout=$JOIN_TIMEOUT ;;
     isolated) if is_syncing; then state_timeout=$SYNCING_TIMEOUT; else state_timeout=$ISOLATED_TIMEOUT; fi ;;
     leaderless) state_timeout=$LEADERLESS_TIMEOUT ;;
-    voting) state_timeout=$VOTING_TIMEOUT ;;
     *) state_timeout='' ;;
     esac
     case $state in dead | isolated) if is_starved; then state_timeout=$BUSY_TIMEOUT; fi ;; esac
@@ -39,7 +37,6 @@ add_process_facts() {
     fact timeout "$state_timeout"
     fact_if starting [ "$uptime" -lt "$START_SECONDS" ]  # it need not respond yet
     fact_if starved is_starved                           # see `track-start.sh`
-    fact core "$is_core"
     fact joined "$has_joined"
     fact restarts "$restarts"                            # in a row, without joining
     fact ready "$is_ready"                               # Aether's own opinion
@@ -68,7 +65,6 @@ add_cluster_facts() {
     fact deaf "$is_deaf"                  # see `misses_leader`
     fact lost-quorum "$is_quorum_lost"    # see `has_lost_quorum`
     fact cut-off "$is_cut_off"            # by its own update: see `misses_peers`
-    fact split "$is_split"                # see `admit-worker.sh`
     fact resize "$next_size"              # it is its turn to restart for this number of core nodes
     fact_if stuck is_stuck                # it has needed a repair for long enough, and it is its turn
 }
@@ -80,10 +76,6 @@ add_application_facts() {
     fact_if lacks-copy lacks_copy      # on which a deployment relies
     fact suspended "$is_suspended"     # Aether has stopped its slices for lack of a quorum
     fact lost-routes "$lost_routes"
-    if [ "$is_core" = no ]; then fact routes-timeout "$MISSING_ROUTES_TIMEOUT"; fi
-    fact synced "$has_state"
-    fact_if locked [ -n "$locks" ]     # a deployment is in progress
-    fact draining "$is_draining"       # and it stops instances
 }
 # Sets `snapshot` to a word `NAME:VALUE` for each observation.
 take_snapshot() {

@@ -1,8 +1,8 @@
 # Decide whether a core node's pod is ready. A ready pod gets traffic, and lets Kubernetes stop the next one. From 1.37,
 # it replaces every outdated pod that is not ready. Only pods get this file.
 #
-# Reads: DRAIN_CHECKS HEALTH_PORT INTERVAL_SECONDS MANAGEMENT_PORT PASSING_UPDATE_TIMEOUT REQUEST_TIMEOUT
-#   SLOT_REVISION core earlier has_joined is_core is_cut_off is_draining listed next_size others own_host state
+# Reads: DRAIN_CHECKS HEALTH_PORT INTERVAL_SECONDS MANAGEMENT_PORT PASSING_UPDATE_TIMEOUT REQUEST_TIMEOUT SLOT_REVISION
+#   core earlier has_joined is_cut_off listed next_size others own_host state
 # Sets: listed
 
 ROLLOUT_FILE=/tmp/rollout    # `keep-notes.sh` carries it to the next pod
@@ -10,7 +10,7 @@ PEERS_FILE=/run/aether/peers # the current list
 
 # Kubernetes updates no pod before the new ones are ready. A container that restarts gets the new list.
 has_old_peer_list() {
-    [ "$is_core" = yes ] && [ -e "$PEERS_FILE" ] || return
+    [ -e "$PEERS_FILE" ] || return
     listed=$(grep -o '[^,]*' "$PEERS_FILE" | wc -l)
     [ "$listed" -gt "$core" ]
 }
@@ -100,6 +100,7 @@ is_pod_ready() {
         lets_update_pass
     fi
 }
+# `AetherCluster.start_command` also runs outside our StatefulSet, which alone sets the revision.
 is_core_pod() {
     [ -n "$SLOT_REVISION" ]
 }
@@ -109,5 +110,5 @@ should_be_ready() {
 # A pod that fails its requests must leave at once.
 leaves_on_purpose() {
     [ "$state" = connected ] || return
-    [ -e /tmp/health/stuck ] || [ -n "$next_size" ] || [ "$is_draining" = yes ] || lacks_copy
+    [ -e /tmp/health/stuck ] || [ -n "$next_size" ] || lacks_copy
 }

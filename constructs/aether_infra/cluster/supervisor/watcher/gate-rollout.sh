@@ -3,14 +3,14 @@
 # A node that reaches no other one normally lets a rollout continue: the others may not exist yet, or need the update to
 # start. But if they were running when this node was stopped, the update has cut it off, and would do the same to them.
 #
-# Reads: CUT_OFF_TIMEOUT DEPARTURE_FILE HEALTH_PORT MANAGEMENT_PORT is_core others
+# Reads: CUT_OFF_TIMEOUT DEPARTURE_FILE HEALTH_PORT MANAGEMENT_PORT others
 # Sets: DEPARTURE_FILE
 
 # `keep-notes.sh` carries it to the next container.
 DEPARTURE_FILE=/tmp/departure
 
 record_departure() {
-    if [ "$is_core" = yes ] && [ "$(count is_live)" -gt 0 ]; then
+    if [ "$(count is_live)" -gt 0 ]; then
         { printf '%s\n' "$(now)" "$MANAGEMENT_PORT $HEALTH_PORT $others" >"$DEPARTURE_FILE"; } 2>/dev/null
     fi
 }

@@ -1,7 +1,7 @@
 # Observe the node's process and its routes.
 #
-# Reads: API_NODE_ROUTES API_PROBE HTTP_ERROR READINESS_PATH api has_joined is_alive is_busy is_core is_ready leader
-#   members state
+# Reads: API_NODE_ROUTES API_PROBE HTTP_ERROR READINESS_PATH api has_joined is_alive is_busy is_ready leader members
+#   state
 # Sets: api can_write is_alive is_busy is_ready is_suspended leader lost_routes members
 
 # A request that fails says nothing new, so a node that is busy keeps its last `leader` and `members`.
@@ -45,13 +45,13 @@ observe_node() {
     fi
     set_flag /tmp/unmanaged false # the node was only too busy for the probes
     observe_peers
-    # A node that loses its readiness also loses its leader. A worker never has it.
-    if [ "$is_ready" != "$is_core" ] || ! has_majority_leader; then observe_readiness; fi
+    # A node that loses its readiness also loses its leader.
+    if [ "$is_ready" != yes ] || ! has_majority_leader; then observe_readiness; fi
     observe_quorum
 }
 
 list_routes() { # host
-    [ -n "$API_NODE_ROUTES" ] && response=$(get "$1" "$API_NODE_ROUTES") || return
+    response=$(get "$1" "$API_NODE_ROUTES") || return
     printf %s "$response" | json_fields routes method path
 }
 has_routes() { # host

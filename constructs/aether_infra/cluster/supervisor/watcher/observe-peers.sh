@@ -3,15 +3,16 @@
 # A connection counts if both of its ends list each other. A peer that only responds proves nothing, and neither does
 # one that cannot be queried.
 #
-# Reads: API_CONFIG API_METRICS FAST_INTERVAL NODE_ID TIMED_OUT UNOBSERVED_PEERS_TIMEOUT connections core core_peers
-#   has_quorum is_core is_ready leader links live_peers members misses_connection position size strangers
+# Reads: API_METRICS FAST_INTERVAL NODE_ID TIMED_OUT UNOBSERVED_PEERS_TIMEOUT connections core core_peers has_quorum
+#   is_ready leader links live_peers members misses_connection position size
 # Sets: connections has_quorum lacks_first lacks_link leader led_peers links live_peers members misses_connection
-#   strangers
 
+# During the upgrade from 0.14.0, its forwarding workers are members until the platform replaces them, after the core nodes.
+# Aether counts them towards the quorum (`QuicClusterNetwork.processViewChange`), although they do not vote.
 count_core_members() {
     core_ids | grep -cxF -- "$members"
 }
-has_workers() {
+has_forwarding_workers() {
     [ "$(count_core_members)" != "$(echo "$members" | wc -l)" ]
 }
 has_vote() { # host
@@ -20,8 +21,7 @@ has_vote() { # host
 # Two core nodes never reopen a lost connection, so the one later in the peer list restarts. But a node that loses most
 # of its peers at once can keep a dead connection (`CoreSwimHealthDetector.isLocalDisconnect`), and then it must restart.
 observe_stranger() { # id of a peer that does not list this node
-    strangers=$((strangers + 1))
-    [ "$is_core" = yes ] && [ "$leader" = "$own_leader" ] && [ "$leader" != none ] || return
+    [ "$leader" = "$own_leader" ] && [ "$leader" != none ] || return
     if [ "$peer_position" -lt "$position" ] || has_line "$own_members" "$1"; then misses_connection=yes; fi
 }
 observe_status() { # id of the peer of the last `read_status`
@@ -51,7 +51,6 @@ assume_connections() { # number
 # Sets these variables:
 #
 #   live_peers         the other core nodes that respond
-#   strangers          those that do not list this node
 #   links              those that are connected to it
 #   witness            the host of one of them
 #   connections        those of them that name this node's leader
@@ -61,7 +60,7 @@ assume_connections() { # number
 #   lacks_link         a peer is connected to a core node to which this one is not
 #   misses_connection  this node must restart to reconnect to one of them. It still votes, so all others must too
 observe_peers() {
-    live_peers=0 strangers=0 links=0 connections=0 unobserved_peers=0 misses_connection=no sees_leader=yes lacks_first=no
+    live_peers=0 links=0 connections=0 unobserved_peers=0 misses_connection=no sees_leader=yes lacks_first=no
     own_leader=$leader own_members=$members peer_position=0 named_leaders='' linked_members='' witness=''
     for peer in $core_peers; do
         peer_position=$((peer_position + 1)) id=${peer%%:*} host=${peer#*:}
@@ -77,22 +76,22 @@ observe_peers() {
     if [ "$misses_connection" = yes ] && ! others_vote; then misses_connection=no; fi
 }
 
-# Only a majority of the core nodes can commit a write. But one that fails beside a worker blocks later ones too: see
-# `repair-writes.sh`. So Aether first gets the time to drop peers that are really gone.
+# Only a majority of the core nodes can commit a write. But one that fails beside a forwarding worker blocks later ones
+# too: see `repair-writes.sh`. So Aether first gets the time to drop peers that are really gone.
 confirms_own_view() {
     doubted_since=${doubted_since:-$(now)}
     has_all_members=no
     if [ "$(count_core_members)" -ge "$size" ]; then has_all_members=yes; fi
-    if [ "$has_all_members" = yes ] || has_workers; then
+    if [ "$has_all_members" = yes ] || has_forwarding_workers; then
         if [ "$has_quorum" = yes ] && [ "$(seconds_since "$doubted_since")" -lt "$UNOBSERVED_PEERS_TIMEOUT" ]; then return; fi
-        [ "$has_all_members" = yes ] && [ "$is_core" = yes ] || return
+        [ "$has_all_members" = yes ] || return
     fi
-    [ -n "$API_CONFIG" ] && write_probe "$(now)"
+    write_probe "$(now)"
 }
 # Aether's failure detector also needs DNS, and then drops peers that are fine. A node that Aether has not
 # suspended still serves its own instances, and there may be no quorum anywhere to take over.
 is_split_by_dns() {
-    [ -e /tmp/health/dns ] && [ "$is_core" = yes ] && are_enough_peers "$live_peers" && [ "$is_ready" = yes ]
+    [ -e /tmp/health/dns ] && are_enough_peers "$live_peers" && [ "$is_ready" = yes ]
 }
 # Sets `has_quorum`. Call `observe_peers` first.
 observe_quorum() {

@@ -4,10 +4,11 @@
 # Its API cannot reset a single instance, so the node restarts while the others serve.
 #
 # Reads: STARTING_INSTANCE_TIMEOUT STILL_LACKING_TIMEOUT can_repair can_write core earlier has_joined has_lost_instance
-#   inactive is_core is_needed locks runs_all size state state_seconds
+#   inactive is_needed locks runs_all size state state_seconds
 # Sets: can_repair stuck_seconds
 
-is_member() { # host; the supervisors of earlier releases only report whether they serve
+# During an election, and for an Aether with an unknown API, a supervisor publishes only `serving`.
+is_member() { # host
     has_flag "$1" member || is_serving "$1"
 }
 others_vote() {
@@ -16,7 +17,7 @@ others_vote() {
 # A core node that votes stops only while all others do: see `cluster/quorum.py`. It withdraws before it checks again, so
 # that two nodes cannot count on each other.
 withdraw_vote() {
-    if [ "$is_core" = no ] || ! is_voting_member; then return; fi
+    if ! is_voting_member; then return; fi
     others_vote && leave_load_balancer && others_vote
 }
 # A lost instance is not starting: Aether still lists the one of the previous process.
@@ -25,8 +26,7 @@ may_be_starting_instance() {
 }
 lacks_instance() {
     if may_be_starting_instance; then return 1; fi
-    [ -n "$inactive" ] && [ "$is_core" = yes ] && [ "$can_repair" = yes ] && [ "$is_needed" = no ] &&
-        [ "$state" = connected ]
+    [ -n "$inactive" ] && [ "$can_repair" = yes ] && [ "$is_needed" = no ] && [ "$state" = connected ]
 }
 is_overloaded() { # host
     has_flag "$1" overloaded || has_flag "$1" application-port

@@ -1,15 +1,14 @@
 # Decide whether this core node may restart, because the cluster does not accept writes.
 #
 # Without the repair `rounds`, Aether 1.0.0-alpha never repeats a vote (`RabiaEngine.checkPhaseStall`), so a round of its
-# consensus hangs if it began while too few core nodes ran. A node drops that round when it loses the quorum, but it counts
-# workers towards the quorum (`QuicClusterNetwork.processViewChange`). Each new process lets the previous new one vote,
-# until the round ends. That is usually a worker, which restarts anyway when core nodes return. Otherwise, and for a hang
-# with any other cause, the core nodes take turns.
+# consensus hangs if it began while too few core nodes ran, unless the nodes notice that they have lost the quorum. Each new
+# process lets the previous new one vote, until the round ends. So the core nodes take turns, also for a hang with any
+# other cause.
 #
 # The cluster's state is in the memory of the core nodes, and no instance can start without writes. So a node restarts
 # only if the others have everything that it has.
 #
-# Reads: API_CONFIG API_CONFIG_OVERRIDES API_LOADED_SLICES DISCONNECTED_TIMEOUT FAILING_WRITES_TIMEOUT KEY_LOCK KEY_PREFIX
+# Reads: API_CONFIG_OVERRIDES API_LOADED_SLICES DISCONNECTED_TIMEOUT FAILING_WRITES_TIMEOUT KEY_LOCK KEY_PREFIX
 #   KEY_PROBE KEY_WORKER LOST_QUORUM_TIMEOUT READINESS_PATH STILL_FAILING_WRITES_TIMEOUT core has_joined has_quorum
 #   idle_seconds is_ready is_suspended others state
 # Sets: nothing
@@ -51,11 +50,12 @@ may_repair_writes() { # `yes` if this process has joined the cluster, and so may
 }
 # A process that has lost the quorum blocks the nodes that return. Either it takes their empty state while they take its
 # old one, and the election hangs, or a dead connection hides the loss from it, and writes hang. New processes restore the
-# applications from the record. Only with a worker does the state survive, so then the node keeps running.
+# applications from the record. A forwarding worker of 0.14.0 hides the loss from Aether, so the state survives, and the node
+# keeps running. That worker restarts when the core nodes return, which ends the round that hangs.
 has_lost_quorum() {
     [ "$state" != isolated ] || return
     [ "$has_quorum" = no ] || [ "$is_suspended" = yes ] || return
-    [ "$has_joined" = yes ] && [ -n "$API_CONFIG" ] && ! has_workers || return
+    [ "$has_joined" = yes ] && ! has_forwarding_workers || return
     if [ "$is_ready" = no ]; then
         [ "$idle_seconds" -ge "$DISCONNECTED_TIMEOUT" ]
     else

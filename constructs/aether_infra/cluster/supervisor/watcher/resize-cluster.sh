@@ -1,16 +1,16 @@
 # Change the number of core nodes. A node reads two settings only at startup: the peer list, and the cluster size
 # from which it computes the quorum. The list grows before the size, and the size shrinks before the list.
 #
-# Reads: API_TOPOLOGY CORE_MAX EARLIER_NODES_TIMEOUT PEER_LIST_INTERVAL core is_core later listed others position size
+# Reads: API_TOPOLOGY CORE_MAX EARLIER_NODES_TIMEOUT PEER_LIST_INTERVAL core later listed others position size
 # Sets: is_retiring listed next_size size
 
 target_size=$CORE_MAX is_retiring=no
-if [ "$is_core" = yes ] && [ "$position" -gt "$CORE_MAX" ]; then
+if [ "$position" -gt "$CORE_MAX" ]; then
     target_size=$core is_retiring=yes # with the smaller size, the retiring nodes alone would be a quorum
 fi
 
 read_topology() { # host name, field: clusterSize, or coreCount for the length of its list
-    [ -n "$API_TOPOLOGY" ] && get "$1" "$API_TOPOLOGY" | json_get "$2"
+    get "$1" "$API_TOPOLOGY" | json_get "$2"
 }
 lacks_this_node() { # host name
     listed=$(read_topology "$1" coreCount)
@@ -34,7 +34,7 @@ wait_until_listed() {
 # Keep the old size until the new nodes are running. Otherwise the quorum would be lost whenever an old node restarts.
 find_size() {
     size=$target_size
-    if [ "$is_core" = no ] || is_quorum "$(count is_live)" "$size"; then return; fi
+    if is_quorum "$(count is_live)" "$size"; then return; fi
     for host in $others; do
         running_size=$(read_topology "$host" clusterSize)
         if [ "${running_size:-$size}" -lt "$size" ] && [ "$position" -le "$running_size" ]; then size=$running_size; fi

@@ -3,7 +3,7 @@
 # A node that receives a write before it has copied the cluster's state never does so (`RabiaEngine.advancePhase`). And
 # concurrent writes can leave an instance that is starting in a wrong state.
 #
-# Reads: DEAD_TIMEOUT QUIET_TIMEOUT START_SECONDS can_write has_joined inactive is_core is_ready leader links loaded_count
+# Reads: DEAD_TIMEOUT QUIET_TIMEOUT START_SECONDS can_write has_joined inactive is_ready leader links loaded_count
 #   observed_at state_seconds uptime
 # Sets: state_seconds state_since
 
@@ -30,7 +30,7 @@ is_starved() {
     [ "$has_joined" = no ] && [ -n "$worked_at" ] && [ $((observed_at - worked_at)) -lt "$DEAD_TIMEOUT" ]
 }
 is_syncing() {
-    [ "$is_core" = yes ] && [ "$has_joined" = no ] && [ "$is_ready" = no ]
+    [ "$has_joined" = no ] && [ "$is_ready" = no ]
 }
 # A node that never joins must not hide that writes fail, so its request ends.
 needs_quiet() {

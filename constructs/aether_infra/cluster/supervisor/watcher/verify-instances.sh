@@ -3,7 +3,7 @@
 # The states that 1.0.0-alpha lists can be wrong in both directions: see `applications/instances.py`.
 #
 # Reads: API_LOADED_SLICES API_NODE_ROUTES API_SLICES FULL_ROUND_INTERVAL JOIN_TIMEOUT KEY_INACTIVE NODE_ID can_write
-#   core has_joined inactive is_complete is_core is_ready locks observed_at record_copy should_serve state
+#   core has_joined inactive is_complete is_ready locks observed_at record_copy should_serve state
 # Sets: has_lost_instance inactive is_complete is_needed is_suspended loaded_count runs_all
 
 # Sets the variables that `assess-instances.awk` describes.
@@ -20,7 +20,7 @@ $({ printf %s "$loaded" | json_rows; echo "$running" | sort; } |
 FIELDS
     if [ -n "$inactive" ]; then lacked_at=$observed_at; fi
     # A slice is reported in its second round, because more writes during a start cause more wrong states.
-    if [ "$is_core" = yes ] && { [ -z "$inactive" ] || [ "$inactive" = "$last_inactive" ]; }; then
+    if [ -z "$inactive" ] || [ "$inactive" = "$last_inactive" ]; then
         set_override "$KEY_INACTIVE.$NODE_ID" "${inactive:--}"
     fi
 }
@@ -40,7 +40,7 @@ observe_restore() {
     case $record_copy in *';current '*) [ -n "$running" ] || is_complete=no ;; esac
 }
 is_steady() {
-    [ "$is_core" = yes ] && [ "$should_serve" = yes ] && [ "$is_complete" = yes ] && [ -z "$inactive" ] &&
+    [ "$should_serve" = yes ] && [ "$is_complete" = yes ] && [ -z "$inactive" ] &&
         [ -z "$locks" ] && [ $((observed_at - assessed_at)) -lt "$FULL_ROUND_INTERVAL" ]
 }
 observe_applications() {
@@ -56,7 +56,7 @@ observe_applications() {
     if [ "$state" = connected ] && [ "$can_write" = yes ] && read_overrides; then
         if [ "$is_ready" = yes ]; then is_suspended=no; fi
         observe_instances
-        if [ "$is_core" = no ]; then observe_worker_state; elif [ "$has_joined" = no ]; then observe_restore; fi
+        if [ "$has_joined" = no ]; then observe_restore; fi
     fi
     observe_routes
 }

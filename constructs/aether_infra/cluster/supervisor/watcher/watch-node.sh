@@ -17,11 +17,11 @@
 # /tmp/lacked-instance exists if the previous process lacked an instance, so that a restart has been tried
 #
 # Reads: API_DIALECT API_DRAIN FAST_INTERVAL INTERVAL_SECONDS NODE_ID START_SECONDS WRITE_TIMEOUT action can_write
-#   connections core has_joined inactive is_complete is_core lacks_link leader leaderless_seconds live_peers locks
-#   members observed_at reason runs_all should_serve snapshot state state_since
-# Sets: api can_repair can_write has_joined has_quorum has_state idle_seconds is_complete is_cut_off is_deaf
-#   is_quorum_lost is_ready leader leaderless_seconds members next_size observed_at runs_all state state_seconds
-#   state_since stuck_seconds uptime
+#   connections core has_joined inactive is_complete lacks_link leader leaderless_seconds live_peers locks members
+#   observed_at reason runs_all should_serve snapshot state state_since
+# Sets: api can_repair can_write has_joined has_quorum idle_seconds is_complete is_cut_off is_deaf is_quorum_lost
+#   is_ready leader leaderless_seconds members next_size observed_at runs_all state state_seconds state_since
+#   stuck_seconds uptime
 
 restart() {
     log_restart "$reason [$snapshot]"
@@ -44,7 +44,7 @@ is_still_away() ( # node id
 # A write that hangs still commits when writes work again, and a late drain would evict the instances of a node that has
 # returned. `can_write` can be a minute old, so a test write goes first.
 relieve_dead_leader() {
-    [ -n "$API_DRAIN" ] && [ "$leader" = "$NODE_ID" ] || return
+    [ "$leader" = "$NODE_ID" ] || return
     for id in $(core_ids); do
         if has_line "$members" "$id"; then continue; fi
         if is_on_duty 127.0.0.1 "$id" && write_probe "$(now)" && is_still_away "$id"; then
@@ -79,7 +79,7 @@ is_connected() {
     esac
 }
 is_connected_to_all() {
-    is_connected && [ "$is_core" = yes ] && [ "$connections" = $((core - 1)) ]
+    is_connected && [ "$connections" = $((core - 1)) ]
 }
 publish_state() {
     # There is no decision if awk could not run.
@@ -140,14 +140,13 @@ observe_round() {
 # A watcher that replaces another one continues from the files of that one.
 reset_observations() {
     started_at=$(now) state='' api=unknown has_joined=no is_ready=no has_quorum=no leader=none leaderless_seconds=0
-    runs_all=yes is_complete=yes has_state=yes can_repair=yes stuck_seconds=0
+    runs_all=yes is_complete=yes can_repair=yes stuck_seconds=0
     if [ -e /tmp/lacked-instance ]; then can_repair=no; fi
     if [ -e /tmp/joined-once ]; then has_joined=yes api=supported started_at=$((started_at - START_SECONDS)); fi
-    if [ -e /tmp/health/serving ]; then is_ready=$is_core has_quorum=yes members=$(core_ids); fi
+    if [ -e /tmp/health/serving ]; then is_ready=yes has_quorum=yes members=$(core_ids); fi
 }
 watch_node() {
     reset_observations
-    if [ "$is_core" = no ] && [ "$has_joined" = no ]; then await_demotion; fi
     while :; do
         observe_round
         decide
