@@ -1,7 +1,7 @@
-"""Runs the previous release's own apps, documented programs and tests of the public API against this version.
+"""Runs the previous release's apps, and the programs and settings in its manual, against this version.
 
 It also compares the fields of every `--json` output of the two versions.
-`tests/compat/releases.toml` names the release, its tests, and the differences that we expect.
+`tests/previous/releases.toml` names the release, the tests that run its programs, and the intended differences.
 """
 
 # ruff: noqa: INP001, S603, S607, T201 - a script that runs Git and Python
@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import subprocess
 import sys
 import tomllib
@@ -22,10 +21,11 @@ from typing import Any
 from xml.etree import ElementTree as ET
 
 ROOT = Path(__file__).parents[1]
-RELEASES = tomllib.loads((ROOT / "tests/compat/releases.toml").read_text("utf-8"))
+RELEASES = tomllib.loads((ROOT / "tests/previous/releases.toml").read_text("utf-8"))
 COMMITS: Mapping[str, str] = RELEASES["commits"]
 """The commit of each release, oldest first."""
-TIMEOUT_SECONDS = 5400
+PREVIOUS = list(COMMITS)[-1]
+TIMEOUT_SECONDS = 1800
 JSON_TYPES = {str: "string", int: "number", float: "number", bool: "boolean"}
 NO_HISTORY = "needs the Git history: clone the repository, or run git fetch --unshallow"
 
@@ -52,13 +52,6 @@ def combine_trees(version: str, directory: Path) -> None:
     """Create the tree of a release, but with the package of this version."""
     extract_release(version, directory, ".", ":!constructs")
     (directory / "constructs").symlink_to(ROOT / "constructs")
-    for helper in RELEASES["previous"]["current_helpers"]:
-        shutil.copy(ROOT / helper, directory / helper)
-    for path in [*directory.glob("tests/**/*.py"), *directory.glob("tools/*.py")]:
-        text = path.read_text("utf-8")
-        for old, new in RELEASES["previous"]["moved"].items():
-            text = text.replace(old, new)
-        path.write_text(text, "utf-8")
 
 
 def run_apps(directory: Path) -> Iterator[str]:
@@ -75,22 +68,12 @@ def run_apps(directory: Path) -> Iterator[str]:
 def run_tests(directory: Path, arguments: list[str]) -> list[str]:
     """Run the tests, and return those that fail."""
     report = directory / "report.xml"
-    command = [
-        sys.executable,
-        "-m",
-        "pytest",
-        "-m",
-        "not (weekly or real)",
-        "-q",
-        "--tb=short",
-        f"--junitxml={report}",
-    ]
-    command += ["-W", "ignore::DeprecationWarning", *arguments, *RELEASES["previous"]["tests"]]
+    # The release's fixtures import private names, which are free to change.
+    command = [sys.executable, "-m", "pytest", "--noconftest", "-m", "", "-q", "--tb=short"]
+    command += [f"--junitxml={report}", *arguments, *RELEASES["previous"]["tests"]]
     code = subprocess.run(command, cwd=directory, timeout=TIMEOUT_SECONDS, check=False).returncode
     if code not in {0, 1}:
-        sys.exit(
-            "The tests did not run. If they import a private name that has moved, add it to releases.toml."
-        )
+        sys.exit("The tests did not run. Check their names in releases.toml.")
     cases = ET.parse(report).iter("testcase")  # noqa: S314 - pytest wrote it
     return [
         f"{case.get('classname')}::{case.get('name')}"
@@ -152,9 +135,9 @@ def find_problems(failures: list[str], expected: Mapping[str, str]) -> Iterator[
 
 def main(arguments: list[str]) -> int:
     """Return the exit code. The arguments go to pytest."""
-    *older, version = COMMITS
+    version = PREVIOUS
     if not has_release(version):
-        if any(map(has_release, older)):
+        if any(map(has_release, COMMITS)):
             sys.exit(f"The history has older releases, but not {COMMITS[version]}: correct releases.toml.")
         print(f"SKIPPED: the comparison with {version} {NO_HISTORY}")
         return 0
@@ -162,11 +145,11 @@ def main(arguments: list[str]) -> int:
         directory = Path(name)
         combine_trees(version, directory)
         failures = [*run_apps(directory), *compare_json(version), *run_tests(directory, arguments)]
-    expected = RELEASES["previous"]["differences"]
-    for pattern, reason in expected.items():
-        print(f"expected difference: {pattern}\n    {reason}")
+    expected = RELEASES["differences"]["programs"]
+    for pattern, step in expected.items():
+        print(f"intended difference: {pattern}\n    upgrade step: {step}")
     problems = list(find_problems(failures, expected))
-    print("\n".join(problems) or f"What {version} shipped still works.")
+    print("\n".join(problems) or f"The documented programs of {version} still work.")
     return 1 if problems else 0
 
 

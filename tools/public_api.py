@@ -1,6 +1,6 @@
-"""Lists the public API of this version, and locates the records of released versions.
+"""Lists the public API of this version, and compares it with the record of the previous release.
 
-`record_release.py` adds this version to the records, and the tests check that everything in them still exists.
+`record_release.py` writes that record.
 """
 
 # ruff: noqa: INP001 - a script, not a package
@@ -22,25 +22,18 @@ import click
 
 from aether_infra.cli.main import cli
 from aether_infra.clouds import CLOUDS, SECTIONS, load_config_text
-from aether_infra.compat import deprecated
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.keys import REQUIRED, keys_of, tables_of
 from aether_infra.manager.api import ApiKeys, create_app
 from aether_infra.manager.demo import create_demo_manager
 
 TESTS = Path(__file__).parents[1] / "tests"
-NAMES_FILE = TESTS / "compat/released.txt"
+NAMES_FILE = TESTS / "previous/names.txt"
 """Commands, routes, requests, classes and methods, each with its options, parameters, fields or attributes."""
-LATER_ARGUMENTS_FILE = TESTS / "compat/later-arguments.txt"
-"""The arguments that a method has gained after its first release, and that a user's override can therefore lack."""
-PERMISSIONS_DIRECTORY = TESTS / "compat/permissions"
-"""One file for each release, with its result of `list_permissions`."""
-KEYS_FILE = TESTS / "config/released.json"
+KEYS_FILE = TESTS / "previous/keys.json"
 """Keys of `aether.toml`, each with its default and some accepted values."""
 STACKS_FILE = TESTS / "terraform/earlier-versions.json.xz"
 """The examples of each version, with their stacks."""
-CORRECTED_DEFAULTS: set[str] = set()
-"""Keys whose default was wrong in the last release. Clear this set after the next release."""
 TABLES = [
     *tables_of(AetherConfig, ""),
     *(each for name, load in SECTIONS.items() for each in tables_of(load(), f"cloud.{name}")),
@@ -51,22 +44,9 @@ VARIADIC = {inspect.Parameter.VAR_POSITIONAL: "*", inspect.Parameter.VAR_KEYWORD
 
 
 def read_record(path: Path) -> dict[str, set[str]]:
-    """The words of each name in one of the records that are text files."""
+    """The words of each name in the record of names."""
     lines = (line.partition(":") for line in path.read_text("utf-8").splitlines())
     return {name: set(words.split()) for name, _, words in lines}
-
-
-def list_permissions() -> dict[str, set[str]]:
-    """The permissions to plan and to deploy: those in our AWS policies, and those that `doctor` checks."""
-    permissions = {}
-    for path in sorted(Path(__file__).parent.glob("aws-*-policy.json")):
-        allowed = [each for each in json.loads(path.read_bytes())["Statement"] if each["Effect"] == "Allow"]
-        lists = [[each["Action"]] if isinstance(each["Action"], str) else each["Action"] for each in allowed]
-        permissions[path.name] = {action for each in lists for action in each}
-    for name, cloud in CLOUDS.items():
-        for condition, words in cloud.load_class("preflight").permissions.items():
-            permissions[f"{name} {condition}"] = set(words.split())
-    return permissions
 
 
 def list_options(command: click.Command) -> Iterator[str]:
@@ -104,7 +84,7 @@ def list_attributes(class_: type) -> Mapping[str, bool]:
         match node:
             case ast.Attribute(value=ast.Name(id="self"), ctx=ast.Store()):
                 names.add(node.attr)
-    documented = set() if class_.__module__ == deprecated.__name__ else set(_find_documented(class_, tree))
+    documented = set(_find_documented(class_, tree))
     return {name: name in documented or any(each.get(name) for each in inherited) for name in names}
 
 
@@ -213,6 +193,36 @@ def find_parameters(public_name: str, *, only_documented: bool = False) -> set[s
     # A class without a constructor of its own has Python's, whose signature says nothing.
     has_signature = inspect.isfunction(item.__init__) if isinstance(item, type) else callable(item)
     return set(describe_parameters(item)) if has_signature else set()
+
+
+def compare_names(recorded: Mapping[str, set[str]]) -> Iterator[str]:
+    """Yield each recorded name or parameter that is gone, and each argument that has become required."""
+    names = set(list_names())
+    for name, before in recorded.items():
+        if name not in names:
+            yield name
+            continue
+        now = find_parameters(name)
+        lost = before - now - {each.removesuffix("=") for each in now}  # An argument may become optional.
+        yield from (f"{name}: {each}" for each in sorted(lost))
+        if name.startswith(("python ", "method ")):
+            yield from (f"{name}: requires {each}" for each in sorted(now - before) if each.isidentifier())
+
+
+def compare_keys(recorded: Mapping[str, Any]) -> Iterator[str]:
+    """Yield each recorded key that is gone, has another default or rejects a value, and each new required key."""
+    for path, before in recorded.items():
+        if path not in KEYS:
+            yield f"key {path}"
+            continue
+        if before["default"] not in ("required", None) and find_default(path) != before["default"]:
+            yield f"key {path}: default"
+        for value in before["accepts"]:
+            if list(KEYS[path].check.problems(value, path)):
+                yield f"key {path}: rejects {value}"
+    for path in REQUIRED_KEYS:
+        if recorded.get(path, {}).get("default") != "required":
+            yield f"key {path}: required"
 
 
 def find_default(path: str) -> Any:

@@ -56,20 +56,6 @@ def test_an_unknown_or_ambiguous_name_exits_with_2(name, message, capsys):
     assert message in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(
-    ("name", "heading"),
-    [
-        ("core-nodes", "## Change the number of core nodes"),
-        ("how-to/releases", "## Compare the releases"),
-        ("docs/reference/glossary.md", "# Concepts"),
-        ("../reference/protections.md#the-override", "## The override"),
-    ],
-)
-def test_a_former_name_prints_the_page_with_its_content(name, heading, capsys):
-    assert run(["docs", name]) == 0
-    assert heading in capsys.readouterr().out.splitlines()
-
-
 def test_every_page_that_a_message_names_exists():
     cited = {name for text in SOURCES.values() for name in re.findall(r"`aether-infra docs ([^` ]+)`", text)}
     assert "image" in cited

@@ -17,7 +17,6 @@ PACKAGE = Path(aether_infra.__file__).parent
 EXEMPT = {
     "bindgen/__main__.py",  # its help text has an example
     "review/stored_roles.py",  # it has the addresses in old states
-    "compat/legacy_state.py",  # it describes old states, which a new cloud does not have
 }
 
 

@@ -64,7 +64,7 @@ def url(aether: Cluster, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
 def test_the_key_the_size_and_the_release_can_remove_them() -> None:
     default = summarize()
     omitted = {**default, REPAIRS: f"{NO_ROOM} them"}
-    for other in (summarize(repairs=False), omitted, summarize("1.0.0-rc3"), summarize("0.25.0")):
+    for other in (summarize(repairs=False), omitted, summarize("1.0.0-rc3")):
         assert large_jars.removes_repairs(plan(default, other))
         assert not large_jars.removes_repairs(plan(other, default))
         assert not large_jars.removes_repairs(plan(other, other))

@@ -1,4 +1,4 @@
-"""The review says when fewer standalone workers serve."""
+"""The review says when fewer workers serve."""
 
 from __future__ import annotations
 
@@ -18,15 +18,15 @@ HEAP = {"node.heap": "1g"}
 
 
 @pytest.mark.parametrize(
-    ("running", "initial", "is_standalone", "expected"),
+    ("running", "initial", "has_workers", "expected"),
     [(7, 0, True, ["from 7 to 0 workers"]), (7, 7, True, []), (0, 0, True, []), (7, 0, False, [])],
-    ids=["busy", "min_nodes is raised", "idle", "forwarding workers"],
+    ids=["busy", "min_nodes is raised", "idle", "no workers"],
 )
 def test_a_real_plan_counts_the_workers(
-    running: int, initial: int, expected: list[str], *, is_standalone: bool
+    running: int, initial: int, expected: list[str], *, has_workers: bool
 ) -> None:
     change = Change(actions=("create", "delete"), before={"instances": running}, after={"instances": initial})
-    outputs = {SUMMARY_OUTPUT: {WORKER_SCRIPTS: "digest"} if is_standalone else {}}
+    outputs = {SUMMARY_OUTPUT: {WORKER_SCRIPTS: "digest"} if has_workers else {}}
     group = ResourceChange(address=f"{SCALE_SET}.nodes_workers_0123ABCD", type=SCALE_SET, change=change)
     findings = find_capacity_drops(Plan([group], outputs=Outputs(outputs, outputs)))
     assert [each.message.partition("drops ")[2].partition(".")[0] for each in findings] == expected

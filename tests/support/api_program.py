@@ -11,7 +11,7 @@ from tempfile import mkdtemp
 from typing import Any
 
 from cdktf import App, TerraformStack, TerraformVariable, Token
-from public_api import NAMES_FILE, VARIADIC, find_item, list_parameters, read_record
+from public_api import NAMES_FILE, VARIADIC, find_item, list_names, list_parameters, read_record
 from stack_json import assert_references_resolved, render_app
 from team_stacks import PROVIDERS, load
 
@@ -110,7 +110,10 @@ class Program:
         assert not unused, "\n".join(["never used:", *unused])
 
     def _find_unused(self, package: str) -> Iterator[str]:
-        for name, words in read_record(NAMES_FILE).items():
+        """What this version has removed is left to `previous/test_api.py`."""
+        recorded = read_record(NAMES_FILE)
+        for name in recorded.keys() & list_names():
+            words = recorded[name]
             if not (name.startswith("method ") or (name.startswith("python ") and words)):
                 continue
             code = _code_of(item := find_item(name))
@@ -120,6 +123,7 @@ class Program:
                 yield name
                 continue
             arguments = {word.removesuffix("=") for word in words if ":" not in word}
+            arguments &= {VARIADIC.get(each.kind, each.name) for each in list_parameters(item)}
             yield from (f"{name}: {each}" for each in arguments - self._passed[code])
 
 

@@ -105,8 +105,7 @@ REMOVED_BY = {
     "DNS record": "cloud.domain manage_dns additional_domains private_hosted_zone_id",
     "access to the management API": "management_cidrs",
     "the manager's checks of standalone workers": "cloud.worker_mode cloud.manager.enabled",
-    "workers": """min_nodes max_nodes cluster.version cloud.manager.keep_autoscaler cloud.worker_mode
-        cloud.workers_run_slices""",
+    "workers": "min_nodes max_nodes cluster.version cloud.manager.keep_autoscaler cloud.worker_mode",
     "spot nodes": "min_nodes max_nodes",
 }
 """The keys with which an operator removes a resource on purpose. A deletion caused by any other key is downtime."""

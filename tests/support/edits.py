@@ -37,19 +37,18 @@ SIZES = {"min_nodes": ABSENT, "max_nodes": 12}
 THREE_NODES, FIVE_NODES = (SIZES | {"cluster.nodes": nodes} for nodes in (3, 5))
 RETIRING = FIVE_NODES | {"cloud.retiring_nodes": 2}
 PREVIEW = {"cloud.image": "ghcr.io/pragmaticalabs/aether-node:1.0.0-rc3", "cluster.version": ABSENT}
-"""A release on which any restart of a core node restarts the whole cluster, and which still has workers."""
+"""A release on which any restart of a core node restarts the whole cluster."""
 VALUES: Mapping[str, list[Any]] = {
     "cluster.name": ["other"],
-    "cluster.version": ["0.8.1"],
+    "cluster.version": ["1.0.0-rc3"],
     "cloud.retiring_nodes": [2],
-    "cloud.workers_run_slices": [True],
     "cloud.max_concurrent_requests": [16, 64],
     "cloud.public_routes": [["GET /items/{id}"], ["/items/*"]],
     "cloud.domain": ["shop.example.com", "www.example.com"],
     "additional_domains": [["api.example.com"], ["api.example.com", "*.shop.example.com"]],
     "additional_hosted_zone_ids": [{"example.org": "Z1"}],
     "cluster.nodes": [3, 5, 7],
-    "cloud.image": ["ghcr.io/pragmaticalabs/aether-node:0.25.0"],
+    "cloud.image": ["ghcr.io/acme/aether-node:1.0.0-alpha"],
     "cloud.command": [["sh", "-c", "true"]],
     "cloud.java_opts": ["-XX:+UseStringDeduplication"],
     "cloud.tags": [{"team": "blue"}, {"team": "red", "env": "test"}],
@@ -58,7 +57,6 @@ VALUES: Mapping[str, list[Any]] = {
     "cloud.health.liveness_path": ["/alive"],
     "cloud.health.readiness_path": ["/ready"],
     "cloud.health.timeout_seconds": [4],
-    "cloud.shutdown.leave_seconds": [20],
     "cloud.shutdown.deregistration_delay_seconds": [75, 0],
     "cloud.environment": [{"STAGE": "test"}],
     "cloud.manager.image": ["ghcr.io/acme/aether-manager:1.1.0"],
@@ -131,7 +129,6 @@ CONTEXTS: Mapping[str, Values] = {
     "cluster.version": {"cloud.image": ABSENT, "min_nodes": ABSENT, "max_nodes": ABSENT, "spot": ABSENT},
     "cloud.retiring_nodes": {"cluster.nodes": 5, "min_nodes": 6, "max_nodes": 12},
     "cloud.manager": MANAGER | {"max_nodes": 12},
-    "cloud.workers_run_slices": {"max_nodes": ABSENT},
     "cloud.max_concurrent_requests": {"cloud.image": "ghcr.io/acme/aether-node:1.0.0"},
     "manage_dns": {"cloud.domain": "shop.example.com"},
     "min_nodes": {"cluster.nodes": 3, "max_nodes": 12},

@@ -1,4 +1,4 @@
-"""Finds the changes during which fewer standalone workers serve."""
+"""Finds the changes during which fewer workers serve."""
 
 from __future__ import annotations
 

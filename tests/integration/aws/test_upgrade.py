@@ -21,6 +21,7 @@ DISPOSABLE_TYPES = {
     "aws_ecr_lifecycle_policy",  # it expired images that nodes still ran
     "aws_ecs_task_definition",  # each change is a new revision
     "aws_lambda_invocation",  # the rollout waits for each node again
+    "terraform_data",  # one resource now protects all others
 }
 
 

@@ -17,7 +17,7 @@ import pexpect
 import pytest
 from control_plane import wait_until
 from exported_module import Module
-from previous_release import NO_HISTORY, extract_release, has_release
+from previous_release import NO_HISTORY, PREVIOUS, extract_release, has_release
 from real_terraform import TIMEOUT_SECONDS
 
 from aether_infra.cli.main import run
@@ -141,18 +141,20 @@ def test_a_clone_is_edited_applied_and_destroyed_without_the_scripts(
 
 
 @pytest.mark.weekly
-def test_an_export_of_0_10_0_is_upgraded_with_its_edits(kubeconfig: Path, core: client.CoreV1Api) -> None:
-    if not has_release("0.10.0"):
+def test_an_export_of_the_previous_release_is_upgraded_with_its_edits(
+    kubeconfig: Path, core: client.CoreV1Api
+) -> None:
+    if not has_release(PREVIOUS):
         pytest.skip(NO_HISTORY)
-    extract_release("0.10.0", Path.cwd(), "constructs")
+    extract_release(PREVIOUS, Path.cwd(), "constructs")
     configure("upgraded", kubeconfig)
     Module(Path.cwd()).run(f'PYTHONPATH=constructs "{sys.executable}" -m aether_infra.cli export -o shop')
     old = Module(Path("shop").resolve())
     old.set("image", 'image = "node:2"')
-    old.run("test -e files/unprotected_override.tf; ./apply.sh")
+    old.run("./apply.sh")
 
     module = export("upgraded", kubeconfig).clone()
-    module.run("test ! -e files/unprotected_override.tf; terraform init; terraform apply")
+    module.run("terraform init; terraform apply")
     assert list_images(core, "upgraded") == ["node:2"] * 3
     old.run("terraform plan -var-file=aether.tfvars -detailed-exitcode")
     module.set("protect", "protect = false")

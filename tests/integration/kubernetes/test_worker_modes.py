@@ -1,6 +1,6 @@
-"""A cluster changes its `worker_mode` on real pods. With `AETHER_NODE_JAR`, the nodes are real too.
+"""A cluster with a forwarding worker upgrades on real pods. With `AETHER_NODE_JAR`, the nodes are real too.
 
-`pytest -s` prints the results of the requests during each change.
+`pytest -s` prints the results of the requests during the upgrade.
 """
 
 from __future__ import annotations
@@ -8,7 +8,6 @@ from __future__ import annotations
 import json
 import subprocess
 import time
-from collections import Counter
 from collections.abc import Iterator
 from http import HTTPStatus
 from pathlib import Path
@@ -17,7 +16,7 @@ from urllib.request import Request, urlopen
 import pytest
 from cli_process import CLI, run_cli
 from control_plane import wait_until
-from previous_release import extract_release, has_release
+from previous_release import NO_HISTORY, extract_release, has_release
 from real_pods.background import greet, traffic
 from real_pods.cluster import PodCluster
 from real_pods.terminal import show, use_pod_cluster
@@ -31,11 +30,11 @@ pytestmark = [
     pytest.mark.usefixtures("project"),
 ]
 FILE = Path("aether.toml")
-RELEASE = "0.10.0"
-"""The last release without standalone workers."""
+RELEASE = "0.14.0"
+"""The last release with forwarding workers."""
 INIT = (
     "init --cloud kubernetes --single-host --demo --yes --min-nodes 4 --max-nodes 4 "
-    "--set cloud.shutdown.deregistration_delay_seconds=5"
+    "--set cloud.worker_mode=forwarding --set cloud.shutdown.deregistration_delay_seconds=5"
 )
 
 
@@ -44,7 +43,7 @@ def cluster(
     tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[PodCluster]:
     if not has_release(RELEASE):
-        pytest.skip("needs the Git history")
+        pytest.skip(NO_HISTORY)
     with use_pod_cluster(tmp_path_factory.mktemp("pods"), monkeypatch) as running:
         running.add_hosts("a")
         yield running
@@ -94,35 +93,23 @@ def find_service(cluster: PodCluster) -> str:
     return cluster.core.read_namespaced_service("aether", "aether").spec.cluster_ip
 
 
-def change(
-    cluster: PodCluster, key: str, text: str, *, is_standalone: bool, has_repairs: bool = True
-) -> Counter[int | str]:
-    """Deploy a file under traffic, check the worker that replaces the old one, and return the requests' results."""
-    FILE.write_text(text, "utf-8")
-    old, _ = wait_for_worker(cluster)
-    with traffic(find_service(cluster), key, has_repairs=has_repairs) as results:
+def test_a_forwarding_worker_is_replaced_by_a_standalone_one_without_a_failed_request(
+    cluster: PodCluster, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    key = deploy_release(tmp_path_factory.mktemp("release"))
+    old, address = wait_for_worker(cluster)
+    assert not is_alone(address, key)
+
+    FILE.write_text(FILE.read_text("utf-8").replace('"forwarding"', '"standalone"'), "utf-8")
+    with traffic(find_service(cluster), key) as results:
         show(run_cli("deploy", "--yes"))
         _, address = wait_for_worker(cluster, other_than=old)
         results.update(greet(address, key) for _ in range(20))
         sent = results.total()
         wait_until(lambda: results.total() > sent + 100)
-    assert is_alone(address, key) == is_standalone
-    assert bool(list_endpoints(cluster, "management", "aether-worker")) != is_standalone
-    return results
-
-
-def test_a_released_cluster_upgrades_and_turns_standalone_workers_on_and_off(
-    cluster: PodCluster, tmp_path_factory: pytest.TempPathFactory
-) -> None:
-    key = deploy_release(tmp_path_factory.mktemp("release"))
-    forwarding = FILE.read_text("utf-8")
-    standalone = forwarding.replace("\n[cloud]\n", '\n[cloud]\nworker_mode = "standalone"\n')
-    results = change(cluster, key, forwarding, is_standalone=False, has_repairs=False)
-    core_nodes = list_endpoints(cluster, "management", "aether-node")
-    results += change(cluster, key, standalone, is_standalone=True)
+    assert is_alone(address, key)
+    assert not list_endpoints(cluster, "management", "aether-worker")
     assert_unchanged(Path("cdktf.out/stacks/kubernetes-workload"))
-    results += change(cluster, key, forwarding, is_standalone=False)
-    assert list_endpoints(cluster, "management", "aether-node") == core_nodes
     with traffic(find_service(cluster), key) as restart:
         show(run_cli("restart", "aether-node-2"))
     assert set(results + restart) == {HTTPStatus.OK}

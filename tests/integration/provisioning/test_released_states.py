@@ -1,8 +1,8 @@
 """`aether-infra deploy` upgrades a running cluster of an earlier release without loss.
 
 The release's own code, from the Git history, synthesizes its own example. Terraform and its providers are real, and
-deploy to the AWS emulator, to the fake of Google's APIs, or to a Kubernetes API server. The last release must also be
-able to take the upgraded cluster back.
+deploy to the AWS emulator, to the fake of Google's APIs, or to a Kubernetes API server. Only the upgrade from the
+previous release must avoid downtime.
 """
 
 from __future__ import annotations
@@ -18,16 +18,16 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from control_plane import wait_until
 from emulators import run_emulator
 from google_stack import point_at_fake
-from previous_release import COMMITS, NO_HISTORY, extract_release, has_release
+from previous_release import NO_HISTORY, PREVIOUS, extract_release, has_release
 from public_api import STACKS_FILE
-from real_terraform import apply_stack, assert_unchanged, find_mirror
+from real_terraform import apply_stack, find_mirror
 from synthesis import synthesized_stacks
 from twin_clusters import aws_accounts, kubernetes_clusters
 
 from aether_infra.cli.main import run
+from aether_infra.clouds import load_config
 from aether_infra.cluster.supervisor import render_supervisor
 from aether_infra.output_directory import stack_directory
 from aether_infra.provisioning.terraform import stream_terraform
@@ -36,13 +36,16 @@ from configs import weekly_except
 SECONDS = 2400
 pytestmark = pytest.mark.timeout(SECONDS)
 VERSIONS = json.loads(lzma.decompress(STACKS_FILE.read_bytes()))
-LAST_RELEASE = list(COMMITS)[-1]
+RELEASES = ["0.5.0", "0.11.0", PREVIOUS]
+"""The first two are the last releases with format 1 of the applications, and with Google's former grants."""
 DISPOSABLE = re.compile(
     r"(aws_ecs_task_definition|aws_lambda_invocation|aws_ssm_association|aws_ssm_document|terraform_data)\."
     r"|aws_secretsmanager_secret_version\.nodes_(supervisor|repairs|repairs-head|web-repairs|service-repairs)-value_"
     r"|aws_ec2_tag\.|google_compute_instance_template\.|.*negative-ttl"
 )
 """The addresses of resources that only deliver the nodes' scripts, and of a stateless function that 0.6.0 removed."""
+WORKERS = re.compile(r"\w+\.(nodes_worker|aether_worker|nodes_launch-template_|nodes_scaling-policy_)")
+"""The addresses of what only workers need. A file without a worker key no longer gets it."""
 
 
 @pytest.fixture
@@ -102,10 +105,16 @@ def read_identities() -> dict[tuple[str, ...], str]:
     return identities
 
 
+def is_unused(address: str) -> bool:
+    """Whether a resource is for workers, and `aether.toml` enables none."""
+    [section] = load_config(Path("aether.toml")).sections.values()
+    return bool(WORKERS.match(address)) and not section.config.aether_cluster(section).has_workers
+
+
 def find_lost(identities: dict[tuple[str, ...], str]) -> list[str]:
     """The resources among an earlier result of `read_identities` that were deleted or replaced, and matter."""
     gone = [identities[each] for each in identities.keys() - read_identities().keys()]
-    return sorted(address for address in gone if not DISPOSABLE.match(address))
+    return sorted(address for address in gone if not DISPOSABLE.match(address) and not is_unused(address))
 
 
 def read_outages() -> list[str]:
@@ -114,8 +123,8 @@ def read_outages() -> list[str]:
     return re.findall(r"outages: (.*)", log.read_text("utf-8")) if log.exists() else []
 
 
-@pytest.mark.parametrize("example", weekly_except({"kubernetes"}, ["aws", "aws-ec2", "kubernetes"]))
-@pytest.mark.parametrize("version", weekly_except({LAST_RELEASE}, COMMITS))
+@pytest.mark.parametrize("example", weekly_except({"aws", "kubernetes"}, ["aws", "aws-ec2", "kubernetes"]))
+@pytest.mark.parametrize("version", weekly_except({PREVIOUS}, RELEASES))
 def test_a_released_cluster_upgrades_without_loss(version: str, example: str, place: Any) -> None:
     released = VERSIONS[version][example]
     config = released["config"].replace("~/.kube/config", os.environ.get("KUBECONFIG", ""))
@@ -138,30 +147,18 @@ def test_a_released_cluster_upgrades_without_loss(version: str, example: str, pl
     assert {each for each in resources - place.resources() if "negative-ttl" not in each} == set()
     assert keys.items() <= place.keys().items()
     assert not nodes & place.nodes(), "every task or pod must get the new scripts"
-    assert read_outages() == outages
+    if version == PREVIOUS:
+        assert read_outages() == outages
     terraform(place.stack, "plan", "-detailed-exitcode")
     if example == "aws":
         place.assert_programs_are_stored()
 
-    if version == LAST_RELEASE and example != "aws-ec2":
+    if version == PREVIOUS and example != "aws-ec2":
         plan = plan_edited_supervisor(place.stack)
         assert len(plan) < 1000
         assert any(re.match(r" *\+ +AETHER_INFRA_SOURCE=", line) for line in plan), (
             "the plan shows the containers"
         )
-
-    if version == LAST_RELEASE:
-        upgraded_nodes = place.nodes()
-        synthesize_with(version)
-        terraform(place.stack, "init")
-        terraform(place.stack, "apply", "-auto-approve")
-        assert find_lost(identities) == []
-        assert keys.items() <= place.keys().items()
-        wait_until(lambda: upgraded_nodes.isdisjoint(place.nodes()))  # Terraform does not wait for workers.
-        assert read_outages() == outages
-        terraform(place.stack, "plan", "-detailed-exitcode")
-        if example == "aws":
-            place.assert_programs_are_stored()
 
 
 @pytest.mark.weekly
@@ -180,18 +177,16 @@ def test_a_cluster_whose_last_update_failed_upgrades_without_loss(example: str, 
     with pytest.raises(AssertionError, match="node-1"):
         terraform(place.stack, "apply", "-auto-approve")
     assert "aws_ec2_tag" not in {type_ for type_, *_ in read_identities()}
-    outages = read_outages()
 
     Path("aether.toml").write_text(config, "utf-8")
     assert run(["deploy", "--yes"]) == 0
     assert find_lost(identities) == []
     assert keys.items() <= place.keys().items()
-    assert read_outages() == outages
     terraform(place.stack, "plan", "-detailed-exitcode")
 
 
 @pytest.mark.weekly
-@pytest.mark.parametrize("version", COMMITS)
+@pytest.mark.parametrize("version", RELEASES)
 def test_released_google_vms_upgrade_without_loss(
     version: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -199,6 +194,7 @@ def test_released_google_vms_upgrade_without_loss(
     released = VERSIONS[version]["gcp-vm"]
     mirror = find_mirror("hashicorp/google/6.*")
     monkeypatch.chdir(tmp_path)
+    Path("aether.toml").write_text(released["config"], "utf-8")
     with run_emulator(Path(__file__).parents[2] / "fakes/gcp_api.py", tmp_path / "emulator.log") as url:
         monkeypatch.setenv(
             "HTTPS_PROXY", url
@@ -208,8 +204,3 @@ def test_released_google_vms_upgrade_without_loss(
         assert {"google_compute_disk", "google_secret_manager_secret"} <= {type_ for type_, *_ in identities}
         apply_stack(tmp_path, point_at_fake(synthesized_stacks(released["config"])["gcp"], url), mirror)
         assert find_lost(identities) == []
-
-        if version == LAST_RELEASE:
-            apply_stack(tmp_path, point_at_fake(released["stacks"]["gcp"], url), mirror, is_checked=False)
-            assert find_lost(identities) == []
-            assert_unchanged(tmp_path)

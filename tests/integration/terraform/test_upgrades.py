@@ -1,13 +1,13 @@
 """Clusters that earlier releases deployed upgrade without loss.
 
-`earlier-versions.json.xz` contains the examples and stacks of every release since 0.1.0 (commit 9dde9ee), and the
-resource addresses of the older commit 7788614.
+`earlier-versions.json.xz` contains the examples and stacks of every release since 0.1.0 (commit 9dde9ee).
 """
 
 from __future__ import annotations
 
 import json
 import lzma
+import re
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
@@ -15,12 +15,12 @@ from typing import Any
 
 import pytest
 from edit_cost import compare
+from previous_release import PREVIOUS
 from public_api import STACKS_FILE
 from stub_stack import stub_stack
 from synthesis import synthesized_stacks
 
-from aether_infra import __version__
-from configs import weekly_except
+from aether_infra.clouds import load_config_text
 
 VERSIONS = json.loads(lzma.decompress(STACKS_FILE.read_bytes()))
 REVISIONS = """
@@ -32,22 +32,21 @@ DROPPED = "aws_ecr_lifecycle_policy"
 """Removed on purpose: it deleted images that nodes could still be running."""
 STORAGE_CLASS = "kubernetes_storage_class_v1"
 """Its parameters are immutable, but replacing it does not affect existing volumes."""
-WORKER_POLICIES = (
-    "kubernetes_horizontal_pod_autoscaler_v2.aether_autoscaler_",
-    "kubernetes_pod_disruption_budget_v1.aether_worker-disruption-budget_",
-    "oci_autoscaling_auto_scaling_configuration.nodes_scaling_",
+WORKERS = re.compile(
+    r"\w+\.(nodes_worker|aether_worker|metrics-server_)"
+    r"|\w+\.(nodes|aether)_(autoscaler|launch-template|scaling|scaling-policy)_[0-9A-F]{8}"
 )
-"""Since 0.9.0, a file without worker settings has no workers, and busy core nodes add none."""
-RELEASED, OLDER = VERSIONS["0.1.0"], VERSIONS["7788614"]
-RELEASES = [version for version in VERSIONS if version != "7788614"]
-IN_CI = {"0.1.0", *[version for version in RELEASES if version != __version__][-1:]}
+"""What only workers need. None of it has state, and a file without a worker key no longer gets it."""
+GKE_PROXY_RULE = "kubernetes_network_policy_v1.aether_health-checks-policy_"
+"""Removed on purpose: it opened the management port to Google's proxies."""
+IN_CI = {"0.1.0", PREVIOUS}
 
 
 @pytest.mark.parametrize(
     ("version", "example"),
     [
         pytest.param(version, example, marks=() if version in IN_CI else pytest.mark.weekly)
-        for version in RELEASES
+        for version in VERSIONS
         for example in VERSIONS[version]
     ],
 )
@@ -59,11 +58,16 @@ def test_an_upgrade_loses_nothing(version: str, example: str) -> None:
         assert outputs <= stacks[name].get("output", {}).keys()
         assert stacks[name]["terraform"]["backend"] == stack["terraform"]["backend"]
     cost = compare(released, stacks)
-    assert not cost.lost + cost.gaps
+    [section] = load_config_text(VERSIONS[version][example]["config"]).sections.values()
+    has_workers = section.config.aether_cluster(section).has_workers
+    assert not cost.lost
+    if version == PREVIOUS:
+        assert not [each for each in cost.gaps if has_workers or not WORKERS.match(each)]
     assert not [each for each in cost.findings if each.is_destructive]
     # The negative-TTL function had no state, and worked around a bug that AWS has fixed.
     changed = [each for each in cost.changed if "negative-ttl" not in each.address]
-    changed = [each for each in changed if not each.address.startswith(WORKER_POLICIES)]
+    changed = [each for each in changed if not each.address.startswith(GKE_PROXY_RULE)]
+    changed = [each for each in changed if has_workers or not WORKERS.match(each.address)]
     deleted = {each.type for each in changed if each.deletes and each.is_certain}
     assert deleted <= {*REVISIONS.split(), DROPPED, STORAGE_CLASS}
 
@@ -77,21 +81,6 @@ def test_an_upgrade_updates_no_ssm_document_in_place(version: str) -> None:
         f"aws_ssm_document.{name}" for name in released["stacks"]["aws"]["resource"]["aws_ssm_document"]
     }
     assert [each.address for each in cost.changed if each.address in existing and not each.deletes] == []
-
-
-def older_stack(example: str, stack: str) -> dict[str, Any]:
-    """The resources of a stack of commit 7788614, without arguments."""
-    resources: dict[str, Any] = {}
-    for address in OLDER[example][stack]:
-        type_, name = address.split(".")
-        resources.setdefault(type_, {})[name] = {}
-    return {"terraform": {}, "resource": resources}
-
-
-@pytest.mark.parametrize("example", weekly_except(["aws", "gcp-vm", "kubernetes"], OLDER))
-def test_a_legacy_state_is_predicted_to_be_rejected(example: str) -> None:
-    for stack, document in synthesized_stacks(RELEASED[example]["config"]).items():
-        assert compare({stack: older_stack(example, stack)}, {stack: document}).refused
 
 
 @pytest.fixture
@@ -111,7 +100,7 @@ def plan(run_terraform: Any, tmp_path: Path) -> Callable[[Any, Any], str]:
 
 
 def test_terraform_accepts_a_state_of_version_0_1_0(plan: Callable[[Any, Any], str]) -> None:
-    example = RELEASED["aws-production"]
+    example = VERSIONS["0.1.0"]["aws-production"]
     new = synthesized_stacks(example["config"])
     assert "terraform_data.protected" in plan(example["stacks"]["aws"], new["aws"])
 
@@ -119,17 +108,8 @@ def test_terraform_accepts_a_state_of_version_0_1_0(plan: Callable[[Any, Any], s
 def test_terraform_rejects_a_destructive_change_during_an_upgrade(
     plan: Callable[[Any, Any], str], capfd: pytest.CaptureFixture[str]
 ) -> None:
-    example = RELEASED["aws-production"]
+    example = VERSIONS[PREVIOUS]["aws-production"]
     edited = example["config"].replace("nodes = 5 ", "nodes = 3 ")
     with pytest.raises(subprocess.CalledProcessError):
         plan(example["stacks"]["aws"], synthesized_stacks(edited)["aws"])
     assert "Instance cannot be destroyed" in capfd.readouterr().err
-
-
-def test_terraform_rejects_a_legacy_state(
-    plan: Callable[[Any, Any], str], capfd: pytest.CaptureFixture[str]
-) -> None:
-    new = synthesized_stacks(RELEASED["aws"]["config"])["aws"]
-    with pytest.raises(subprocess.CalledProcessError):
-        plan(older_stack("aws", "aws"), new)
-    assert "see-CHANGELOG" in capfd.readouterr().err

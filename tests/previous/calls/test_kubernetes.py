@@ -39,7 +39,7 @@ def test_kubernetes() -> None:
     )
     use_resources(program, workload)
     program.add_from_cluster(
-        kubernetes.AetherWorkload, "former", namespace="former", namespace_only=True, volume_gib=445
+        kubernetes.AetherWorkload, "second", namespace="second", namespace_only=True, data_volume_gib=445
     )
     program.check("kubernetes", indirect=["AetherWorkload(secrets)", "AetherWorkload.add_sidecar(secrets)"])
 

@@ -52,8 +52,6 @@ def test_azure() -> None:
         tier="Premium",
         protect=False,
     )
-    with pytest.warns(DeprecationWarning, match="zonal"):
-        program.add(azure.Registry, resource_group=group, repository="shop-node", name="former", zonal=True)
     shared = CLUSTER_ARGUMENTS | ACCESS_ARGUMENTS | {
         "resource_group": group,
         "secrets": {"DB_PASSWORD": f"{SECRETS}/database"},
@@ -138,11 +136,11 @@ def use_vms(program: Program, group: ResourceGroup, network: azure.Network, shar
     )
     program.add_from_cluster(
         azure.VmCluster,
-        "former-machines",
+        "second-machines",
         resource_group=group,
         network=network,
-        machine_image="Canonical:ubuntu-24_04-lts:server:24.04.202502020",
-        ssh_public_key=f"{SSH_KEY[:-1]}B",
+        vm_image="Canonical:ubuntu-24_04-lts:server:24.04.202502020",
+        admin_ssh_public_key=f"{SSH_KEY[:-1]}B",
     )
 
 
@@ -174,7 +172,12 @@ def use_aks(program: Program, group: ResourceGroup, shared: dict) -> None:
         **shared,
     )
     program.add_from_cluster(
-        azure.AksCluster, "former-pods", resource_group=group, network=network, system_machines=3, tier="Free"
+        azure.AksCluster,
+        "second-pods",
+        resource_group=group,
+        network=network,
+        system_nodes=3,
+        sku_tier="Free",
     )
     own = KubernetesCluster(
         program.stack,

@@ -1,4 +1,4 @@
-"""The nodes can refer to any of the cluster's alarms, as up to 0.12.0, although alarms wait for the nodes."""
+"""The nodes can refer to any of the cluster's alarms, although alarms wait for the nodes."""
 
 from __future__ import annotations
 

@@ -96,13 +96,13 @@ def use_vms(program: Program, network: gcp.Network, shared: dict) -> None:
     )
     http = program.add(
         gcp.LoadBalancer,
-        name="former-front",
-        host_name="former.example.com",
+        name="second-front",
+        host_name="second.example.com",
         certificate="platform-certificate",
         idle_timeout_seconds=187,
     )
     program.add_from_cluster(
-        gcp.VmCluster, "former-machines", network=network, load_balancer=http, machine_image="family/cos-dev"
+        gcp.VmCluster, "second-machines", network=network, load_balancer=http, vm_image="family/cos-dev"
     )
 
 
@@ -140,5 +140,5 @@ def use_gke(program: Program, shared: dict) -> None:
         **shared,
     )
     program.add_from_cluster(
-        gcp.GkeCluster, "former-pods", network=network, system_machines=3, control_plane_cidr="172.16.2.0/28"
+        gcp.GkeCluster, "second-pods", network=network, system_nodes=3, master_cidr="172.16.2.0/28"
     )

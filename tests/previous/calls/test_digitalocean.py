@@ -78,7 +78,7 @@ def use_load_balancers(program: Program, network: digitalocean.Network) -> None:
         network=network,
         host_name="own.example.com",
         certificate_name="own-certificate",
-        load_balancer_size=4,
+        load_balancer_nodes=4,
         idle_timeout_seconds=188,
         protect=False,
         application_port=8303,
@@ -125,7 +125,11 @@ def use_droplets(program: Program, network: digitalocean.Network, shared: dict) 
         allowed_cidrs=["192.0.2.80/28"],
     )
     program.add_from_cluster(
-        digitalocean.VmCluster, "former-machines", network=network, ssh_keys=["512190"], load_balancer_size=5
+        digitalocean.VmCluster,
+        "second-machines",
+        network=network,
+        ssh_key_ids=["512190"],
+        load_balancer_nodes=5,
     )
 
 
@@ -151,5 +155,5 @@ def use_doks(program: Program, shared: dict) -> None:
         **shared,
     )
     program.add_from_cluster(
-        digitalocean.DoksCluster, "former-pods", network=network, system_machines=3, load_balancer_size=6
+        digitalocean.DoksCluster, "second-pods", network=network, system_nodes=3, load_balancer_nodes=6
     )

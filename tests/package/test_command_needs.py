@@ -82,7 +82,7 @@ def test_every_compute_type_is_recorded() -> None:
 @pytest.mark.parametrize(
     ("case", "command"), [(case, command) for case in NEEDS for command in NEEDS[case]["calls"]]
 )
-def test_a_command_needs_no_more_than_it_did(
+def test_a_command_needs_only_what_is_listed(
     case: str,
     command: str,
     deployed: Deployment,  # noqa: F811 - the fixture

@@ -147,7 +147,6 @@ def use_load_balancer(program: Program, network: aws.Network) -> None:
         waf_acl_arn=WEB_ACL,
         protect=False,
     )
-    program.add(aws.LoadBalancer, name="former", network=network, web_acl_arn=f"{WEB_ACL[:-1]}2")
     program.call(
         load_balancer.add_target_group,
         "reports",
@@ -328,15 +327,15 @@ def use_clusters(program: Program, network: aws.Network, logs: aws.Logs) -> None
         **shared("pods", 8316),
     )
     managed = program.add_from_cluster(
-        aws.FargateCluster, "former-tasks", network=network, cpu_units=4096, container_insights="enhanced"
+        aws.FargateCluster, "second-tasks", network=network, cpu=4096, container_insights="enhanced"
     )
-    program.add_from_cluster(aws.Ec2Cluster, "former-instances", network=network)
+    program.add_from_cluster(aws.Ec2Cluster, "second-instances", network=network)
     program.add_from_cluster(
         aws.EksCluster,
-        "former-pods",
+        "second-pods",
         network=network,
-        operating_system="bottlerocket",
-        admin_arns=["arn:aws:iam::123456789012:role/former-admin"],
+        node_os="bottlerocket",
+        admin_principals=["arn:aws:iam::123456789012:role/second-admin"],
     )
     with pytest.raises(ValueError, match="a problem"):
         program.add(aws.AwsCluster, IMAGE, None, None, ["a problem"], network, name="tasks")

@@ -1,4 +1,4 @@
-"""We take no priority, port or name that a user of an earlier release was free to take. See `reserved.toml`."""
+"""Snapshots of the priorities, ports and names that users cannot take. A new one needs an upgrade step."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ import attrs
 import pytest
 from cdktf import App
 from stack_json import render_app, resources
+from syrupy.assertion import SnapshotAssertion
 from team_stacks import CLASSES, TeamStack, list_blocks, provider_alias, render
 
 from aether_infra import Ports, azure
@@ -39,14 +40,14 @@ def list_resources(stacks: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any]
             yield from ((type_, each) for each in named.values())
 
 
-def test_environment_variables() -> None:
-    assert_reserved("variables", RESERVED_VARIABLES)
+def test_environment_variables(snapshot: SnapshotAssertion) -> None:
+    assert sorted(RESERVED_VARIABLES) == snapshot
 
 
-def test_ports_of_a_node() -> None:
+def test_ports_of_a_node(snapshot: SnapshotAssertion) -> None:
     ports = Ports()
     derived = [getattr(ports, name) for name, each in vars(Ports).items() if isinstance(each, property)]
-    assert_reserved("ports", [*attrs.astuple(ports), *derived])
+    assert sorted({*attrs.astuple(ports), *derived}) == snapshot
 
 
 def list_azure_priorities(class_name: str, own: Iterable[int] = ()) -> list[int]:

@@ -114,7 +114,7 @@ def use_base_classes(program: Program) -> None:
     )
     assert (nodes.cluster.name, nodes.cluster.heap_mib, nodes.cluster.max_nodes) == ("own", 1111, 9)
     assert (nodes.cluster.idle_timeout_seconds, nodes.cluster.max_concurrent_requests) == (187, 37)
-    assert nodes.cluster.has_standalone_workers
+    assert nodes.cluster.has_workers
     cluster = AetherCluster(name="other")
     assert program.add(aether_infra.VmClusterConstruct, IMAGE, cluster=cluster).cluster.name == "other"
     program.add(

@@ -172,9 +172,9 @@ def use_vms(program: Program, shared: dict) -> None:
     )
     program.add_from_cluster(
         oracle.VmCluster,
-        "former-machines",
+        "second-machines",
         compartment=shared["compartment"],
-        machine_image_id="ocid1.image.oc1..former",
+        image_id="ocid1.image.oc1..second",
     )
 
 
@@ -195,8 +195,8 @@ def use_oke(program: Program, shared: dict) -> None:
     )
     program.add_from_cluster(
         oracle.OkeCluster,
-        "former-pods",
+        "second-pods",
         compartment=shared["compartment"],
-        machine_image_id="ocid1.image.oc1..formerpods",
-        public_api=False,
+        image_id="ocid1.image.oc1..secondpods",
+        endpoint_public=False,
     )
