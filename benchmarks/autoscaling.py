@@ -26,7 +26,7 @@ def main() -> None:
         options.vcpus,
         JAVA_OPTIONS,
         limit=options.limit or None,
-        worker_mode="standalone",
+        has_workers=True,
         cluster={"garbage_collector": "g1"},
     )
     with launch("autoscaling_cluster", options, setup) as call:

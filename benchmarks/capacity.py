@@ -1,4 +1,4 @@
-"""Measures how the capacity of a real cluster grows with core nodes, size and workers. See README.md."""
+"""Measures how the capacity of a real cluster grows with the number and size of its core nodes. See README.md."""
 
 from __future__ import annotations
 
@@ -32,12 +32,11 @@ class Layout:
     name: str
     core_nodes: int = 3
     size: int = 1
-    workers: int = 0
 
     @property
     def quotas(self) -> int:
         """The CPU that the cluster is billed for, in basic quotas."""
-        return (self.core_nodes + self.workers) * self.size
+        return self.core_nodes * self.size
 
 
 LAYOUTS = (
@@ -45,7 +44,6 @@ LAYOUTS = (
     Layout("5 core nodes", core_nodes=5),
     Layout("7 core nodes", core_nodes=7),
     Layout("3 core nodes of twice the size", size=2),
-    Layout("3 core nodes and 2 forwarding workers", workers=2),
 )
 """The first is the baseline."""
 
@@ -70,13 +68,8 @@ def build_slice(directory: Path) -> Path:
 def measure(layout: Layout, options: argparse.Namespace, application: Path, directory: Path) -> Result:
     """Run the containers of a Fargate stack, and saturate them."""
     directory.mkdir()
-    stack = write_stack(
-        FargateCluster,
-        directory / "stack.json",
-        core_nodes=layout.core_nodes,
-        min_nodes=layout.core_nodes + layout.workers,
-    )
-    steps = ["start", *["worker"] * layout.workers, "deploy", f"measure={options.vcpus * layout.size}"]
+    stack = write_stack(FargateCluster, directory / "stack.json", core_nodes=layout.core_nodes)
+    steps = ["start", "deploy", f"measure={options.vcpus * layout.size}"]
     command = [sys.executable, ROOT / "benchmarks/capacity_cluster.py", stack, *steps]
     command += ["--jar", options.jar.resolve(), "--application", application, "--logs", directory]
     subprocess.run(command, stdout=sys.stderr, timeout=TIMEOUT_SECONDS, check=True)

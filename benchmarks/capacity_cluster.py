@@ -62,19 +62,19 @@ class MeasuredCluster(Cluster):
         """Give every JVM the same quota, and write the samples to `capacity.json` beside the logs."""
         self.saturate(WARM_UP_SECONDS)
         self.wait_until_healthy("warm-up")  # Without quotas, it can starve a node until that restarts.
-        processes = [node.java() for node in self.nodes + self.workers]
+        processes = [node.java() for node in self.nodes]
         with ExitStack() as quotas:
             for process in processes:
                 quotas.enter_context(cpu_quota(process, float(vcpus)))
             samples = [self.saturate(SAMPLE_SECONDS) for _ in range(SAMPLES)]
-        if processes != [node.java() for node in self.nodes + self.workers]:
+        if processes != [node.java() for node in self.nodes]:
             raise SystemExit("A JVM restarted during the measurement, and so ran without its quota.")
         result = {"seconds": SAMPLE_SECONDS, "samples": samples}
         (self.options.logs / "capacity.json").write_text(json.dumps(result), "utf-8")
 
     def saturate(self, seconds: int) -> Counter[str]:
         """Keep all nodes busy, and count the responses."""
-        targets = (self.nodes + self.workers) * CLIENTS_PER_NODE
+        targets = self.nodes * CLIENTS_PER_NODE
         deadline = time.monotonic() + seconds
         with ThreadPoolExecutor(len(targets)) as clients:
             return sum(clients.map(lambda node: send_requests(node, deadline), targets), Counter())

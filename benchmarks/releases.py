@@ -135,7 +135,7 @@ def main() -> None:
         "garbage_collector": "g1",
         "repairs": not options.control,
     }
-    setup = Setup("ours", options.vcpus, worker_mode="standalone", cluster=cluster)
+    setup = Setup("ours", options.vcpus, has_workers=True, cluster=cluster)
     with TemporaryDirectory() as checkout:
         if options.release:
             extract_release(options.release, Path(checkout), "constructs")

@@ -18,7 +18,7 @@ def main() -> None:
     """Print the measurements. The exit code is 1 if a worker adds too little, or fails without the core nodes."""
     options = create_parser(__doc__, vcpus=0.3).parse_args()
     print_host_speed()
-    with launch("workers_cluster", options, Setup("ours", options.vcpus, worker_mode="standalone")) as call:
+    with launch("workers_cluster", options, Setup("ours", options.vcpus, has_workers=True)) as call:
         starts = [call("time_start") for _ in range(WORKERS)]
         print(
             "From the container's start until it serves, with 1 vCPU:", *(f"{each:.0f} s" for each in starts)

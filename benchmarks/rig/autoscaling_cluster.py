@@ -11,7 +11,6 @@ from typing import Any
 
 from local_cluster import OPERATOR_KEY, WORK, log, main
 
-from aether_infra.compat.older_managers import for_standalone_workers
 from aether_infra.manager.manager import create_manager
 from rig.availability_cluster import OVERLOADS, AvailabilityCluster
 from rig.balancer import Balancer
@@ -25,6 +24,7 @@ RUNTIME = {
     "region": "",
     "cluster_name": "test",
     "core_nodes": 3,
+    "worker_mode": "standalone",
     "min_nodes": 3,
     "max_nodes": 3 + MAX_WORKERS,
     "scaling": {"cpu_target": 0.7, "scale_out_seconds": 10, "scale_in_seconds": 20},
@@ -52,9 +52,7 @@ class AutoscalingCluster(AvailabilityCluster):
 
         async def manage() -> None:
             journal = WORK / "journal.db"
-            async with create_manager(
-                for_standalone_workers(RUNTIME), self.cloud, journal, api_key=OPERATOR_KEY
-            ):
+            async with create_manager(RUNTIME, self.cloud, journal, api_key=OPERATOR_KEY):
                 await asyncio.Event().wait()
 
         threading.Thread(target=asyncio.run, args=[manage()], daemon=True).start()

@@ -47,7 +47,7 @@ class Setup:
     java_options: str = ""
     limit: int | None = None
     """`max_concurrent_requests`."""
-    worker_mode: str = "forwarding"
+    has_workers: bool = False
     cluster: dict[str, Any] = field(factory=dict)
     """Further fields of `AetherCluster`."""
     package: str = str(ROOT / "constructs")

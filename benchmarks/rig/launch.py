@@ -60,9 +60,9 @@ def launch(module: str, options: argparse.Namespace, setup: Setup) -> Iterator[C
     print(f"Starting a cluster: see {timeline}", file=sys.stderr)
     timeout_seconds = min(HealthCheck().timeout_seconds, options.check_seconds - 1)
     health = {"interval_seconds": options.check_seconds, "timeout_seconds": timeout_seconds}
-    settings = {"health": health, "max_concurrent_requests": setup.limit, "worker_mode": setup.worker_mode}
-    if setup.worker_mode == "standalone":
-        settings["max_nodes"] = 10
+    settings = {"health": health, "max_concurrent_requests": setup.limit}
+    if setup.has_workers:
+        settings |= {"worker_mode": "standalone", "max_nodes": 10}
     stack = logs / "stack.json"
     writer = ["env", f"PYTHONPATH={ROOT}/benchmarks:{setup.package}", sys.executable, "-m", "rig.stack"]
     subprocess.run([*writer, stack, json.dumps(settings | setup.cluster)], check=True, timeout=600)

@@ -124,7 +124,7 @@ EXAMPLES = [
         "172.16.9.5",
         {"peer": "172.16.0.4"},
     ),
-    Example("decide-node", "state:connected core:yes joined:yes quorum:yes", "yes "),
+    Example("decide-node", "state:connected joined:yes quorum:yes", "yes "),
     Example(
         "decide-node",
         "state:connected stuck:yes writes:yes inactive:g:x:1",

@@ -16,7 +16,6 @@ from aether_infra.cluster.supervisor import api_variables, render_supervisor
 from aether_infra.cluster.supervisor.api_variables import render_shell
 
 SERVED = {
-    "0.8": ["/api/status"],
     "1.0-alpha": ["/api/status", "/api/node/routes"],
     "1.0-rc1": ["/api/nodes/status", "/api/whoami"],
     "1.0-rc3": ["/api/v1/nodes/status", "/api/v1/whoami"],
@@ -76,7 +75,6 @@ def test_error_reason_is_one_line_of_either_format() -> None:
         ("", True),
         (":1.0.0-rc1-candidate@sha256:" + "0" * 64, False),
         (":1.0.0-alpha", False),
-        (":0.25.0", False),
     ],
 )
 def test_moving_tags_load_with_a_warning(suffix: str, *, moving: bool) -> None:

@@ -13,7 +13,7 @@ from prerequisites import require_linux
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.releases import RELEASES
 from aether_infra.cluster.start_command import supervisor_source
-from aether_infra.cluster.supervisor import ROLE_SCRIPTS, read_source
+from aether_infra.cluster.supervisor import read_source
 from aether_infra.cluster.supervisor.launcher import compress, render_launcher
 from aether_infra.operations.logs import CANNOT_START
 
@@ -58,18 +58,16 @@ def list_functions(source: str) -> set[str]:
     return set(re.findall(r"(?m)^(\w+)\(\)", source))
 
 
-@pytest.mark.parametrize("role", ROLE_SCRIPTS)
 @pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
 @pytest.mark.parametrize("limit", [1, None], ids=["pod with the proxy", "neither"])
-def test_a_role_calls_no_function_that_it_lacks(release, role, limit) -> None:
+def test_a_core_node_calls_no_function_that_it_lacks(release, limit) -> None:
     cluster = AetherCluster(name="shop", release=release, max_concurrent_requests=limit)
-    source = supervisor_source(cluster, role, on_kubernetes=bool(limit))
+    source = supervisor_source(cluster, on_kubernetes=bool(limit))
     with_proxy = AetherCluster(name="shop", release=release, max_concurrent_requests=1)
     missing = list_functions(supervisor_source(with_proxy, on_kubernetes=True)) - list_functions(source)
-    assert bool(missing) == (release.restart_policy.is_rolling or not limit)
-    for_others = {"core": 'if [ "$is_core" = no ]', "worker": 'if [ "$is_core" = yes ]'}[role]
+    assert bool(missing) == (not limit)
     for line in source.splitlines():
         calls = missing.intersection(re.findall(r"\w+\b(?!\[)", line))  # not the arrays of awk
         if guard := re.search(r"\bincludes ([\w.-]+)", line):
             calls -= list_functions(read_source(guard[1]))
-        assert not calls or line.startswith(for_others)
+        assert not calls

@@ -4,17 +4,13 @@ from __future__ import annotations
 
 import gzip
 import json
-import os
-import subprocess
-import sys
 from base64 import b64encode
 from hashlib import sha1
 
 import pytest
-from previous_release import NO_HISTORY, extract_release, has_release
 
 from aether_infra.cluster.repairs import TAKE_ARGUMENT
-from aether_infra.cluster.supervisor import STANDALONE_SCRIPTS, read_source
+from aether_infra.cluster.supervisor import read_source
 
 ENCODED = b64encode(gzip.compress(b"JAR", mtime=0)).decode()
 MAIN = read_source("start-node.sh").partition("\njava=''")[0].replace("/tmp/", "/SANDBOX/")  # noqa: S108
@@ -165,106 +161,35 @@ def test_a_command_that_always_fails_is_repeated_once_for_each_agent(shell):
     assert printed.count("attempt") == 3
 
 
-REPORT = "[repairs=applied heap=0]"
-KEYS = {
-    "archives": f"[service=absent][web=absent carriers=ok]{REPORT}",
-    "repairs": f"[web=absent carriers=ok]{REPORT}",
-    "jvm": REPORT,
-}
+REPORT = "[service=absent][web=absent carriers=ok][repairs=applied heap=0]"
 CLUSTER = """
     create joined-once connected; echo applied >"$REPAIRS_REPORT"
     updated_at=7 keys='{}'
     get() {
         if [ "$2" = "$API_LIFECYCLES" ]; then echo '[{"nodeId":"b","updatedAt":'$updated_at'}]'; else echo "$keys"; fi
     }
-    change_jvm_key() { echo "$report_host" "${5:-$3 $1}"; "$writes"; }
+    write_override() { echo "$1 $2"; "$writes"; }
 """
 
 
-def write(host: str, node: str, time: int) -> str:
-    return " ".join(
-        f'{host} {{"key":"aether-infra.{key}.{node}","value":"{time} {report}"}}'
-        for key, report in KEYS.items()
-    )
-
-
-def with_keys(*nodes: str) -> str:
-    keys = {f"aether-infra.{key}.{node}": f"7 {report}" for node in nodes for key, report in KEYS.items()}
-    return f"keys='{json.dumps(keys)}'"
+def write(time: int) -> str:
+    return f"aether-infra.archives.b {time} {REPORT}"
 
 
 @pytest.mark.parametrize(
     ("commands", "times"),
     [
         pytest.param("report_jvm", [7], id="once"),
-        pytest.param(with_keys("b"), [], id="unchanged"),
+        pytest.param(f"keys='{json.dumps({'aether-infra.archives.b': f'7 {REPORT}'})}'", [], id="unchanged"),
         pytest.param("flags_c=quiet", [], id="a peer starts"),
         pytest.param("report_jvm; clock=60 updated_at=8", [7, 8], id="a new lifecycle state"),
     ],
 )
 def test_a_core_node_writes_only_changes(supervisor, commands, times):
     printed = supervisor(f"{CLUSTER}{commands}; report_jvm", AETHER_INFRA_REPAIRS=ENCODED)
-    assert printed == " ".join(write("127.0.0.1", "b", time) for time in times)
+    assert printed == " ".join(map(write, times))
 
 
 def test_a_failed_write_is_repeated(supervisor):
     commands = f"{CLUSTER}writes=false; report_jvm >/dev/null; writes=true; report_jvm"
-    assert supervisor(commands, AETHER_INFRA_REPAIRS=ENCODED) == write("127.0.0.1", "b", 7)
-
-
-def test_a_forwarding_worker_reports_through_a_core_node_and_removes_former_workers(supervisor):
-    commands = f"{CLUSTER}{with_keys('a', 'other', 'gone')}; down a; view_b='b b c w other'; report_jvm"
-    printed = supervisor(commands, "w", AETHER_INFRA_REPAIRS=ENCODED)
-    deletions = [f"b DELETE /api/config/aether-infra.{key}.gone" for key in KEYS]
-    assert printed == " ".join([*deletions, write("b", "w", 0)])
-
-
-@pytest.mark.parametrize(
-    ("status", "expected"), [('{"nodeId":"worker-7"}', write("a", "worker-7", 0)), ("", "")]
-)
-def test_a_worker_with_a_generated_id_reports_only_under_that_id(supervisor, status, expected):
-    respond = (
-        f"""get() {{ if [ "$1$2" = "127.0.0.1$API_STATUS" ]; then echo '{status}'; else echo {{}}; fi; }}"""
-    )
-    commands = f"{CLUSTER}{respond}; NODE_ID=''; report_jvm"
-    assert supervisor(commands, "w", AETHER_INFRA_REPAIRS=ENCODED) == expected
-
-
-READ_REPORTS = """
-import contextlib, json, sys, types
-from aether_infra import __version__
-from aether_infra.applications.desired import SharedState
-from aether_infra.applications.node_jvms import read_jvms
-
-api = types.SimpleNamespace(
-    routes=types.SimpleNamespace(config_overrides="keys", lifecycles="lifecycles"),
-    fetch={"keys": json.load(sys.stdin), "lifecycles": [{"nodeId": "b", "updatedAt": 7}]}.get,
-    expecting=contextlib.nullcontext,
-)
-jvms = read_jvms(api, SharedState.read(api), types.SimpleNamespace(core=["b"], connected=["b", "w"]))
-print(__version__, *sorted(jvms.by_node), jvms.have_repairs, jvms.smallest_heap_mib)
-print(getattr(jvms, "have_web_repairs", "unknown"))
-"""
-
-
-@pytest.mark.further
-@pytest.mark.skipif(not has_release("0.12.0"), reason=NO_HISTORY)
-@pytest.mark.parametrize(("version", "web"), [("0.12.0", "unknown"), ("0.13.0", "True")])
-def test_an_older_cli_reads_the_reports_of_every_role(supervisor, tmp_path, version, web):
-    start = f"""{CLUSTER}heap_mib=1536; printf '%s: applied\\n' web service >>"$REPAIRS_REPORT"
-        change_jvm_key() {{ printf '%s,' "$5"; }}"""
-    members = "".join(supervisor(f"{start}; report_jvm", node, **ALL) for node in "bw")
-    keys = {each["key"]: each["value"] for each in json.loads(f"[{members.rstrip(',')}]")}
-    keys["aether-infra.worker.s"] = supervisor(
-        f'{start}; compose_report; echo "$worker_report"', "s", scripts=STANDALONE_SCRIPTS, **ALL
-    )
-    assert sum("[service=applied]" in each for each in keys.values()) == 3
-    extract_release(version, tmp_path, "constructs")
-    printed = subprocess.check_output(
-        [sys.executable, "-c", READ_REPORTS],
-        input=json.dumps(keys),
-        env=os.environ | {"PYTHONPATH": str(tmp_path / "constructs")},
-        text=True,
-        timeout=120,
-    )
-    assert printed == f"{version} b s w True 1536\n{web}\n"
+    assert supervisor(commands, AETHER_INFRA_REPAIRS=ENCODED) == write(7)

@@ -7,7 +7,6 @@ import subprocess
 
 import pytest
 
-from aether_infra.clouds import load_config_text
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.supervisor import read_source
 
@@ -41,19 +40,19 @@ def classes(tmp_path_factory):
 
 @pytest.mark.further
 @pytest.mark.parametrize(
-    ("before", "is_enabled", "cause"),
+    ("before", "cause"),
     [
-        pytest.param(":", True, "java.lang.ClassNotFoundException", id="another program"),
-        pytest.param("true >$TMP/metrics-agent.jar", True, "it has not run", id="cannot load"),
-        pytest.param(":", False, "", id="turned off"),
+        pytest.param(":", "java.lang.ClassNotFoundException", id="another program"),
+        pytest.param("true >$TMP/metrics-agent.jar", "it has not run", id="cannot load"),
     ],
 )
-def test_a_custom_command_runs_once_and_keeps_its_options(shell, classes, before, is_enabled, cause):
-    environment = AetherCluster(name="shop", metrics_agent=is_enabled).environment("a:a:1", "a")
+def test_a_custom_command_runs_once_and_keeps_its_options(shell, classes, before, cause):
+    environment = AetherCluster(name="shop").environment("a:a:1", "a")
     environment |= {"JAVA_TOOL_OPTIONS": "-Down='a b'"}
     printed = shell(f'command="{before}; java -cp {classes} Program"\n{MAIN}{RUN}', "", environment)
     assert printed.count("runs with a b") == 1
-    assert (NO_EFFECT + cause in printed) == ("-javaagent" in printed) == is_enabled
+    assert NO_EFFECT + cause in printed
+    assert "-javaagent" in printed
 
 
 def test_an_agent_that_has_worked_is_no_problem(shell):
@@ -62,8 +61,3 @@ def test_an_agent_that_has_worked_is_no_problem(shell):
 
 def test_a_command_that_always_fails_is_repeated_only_once(shell):
     assert shell(MAIN + RUN, command="echo attempt; exit 1").count("attempt") == 2
-
-
-def test_turning_it_off_for_another_release_gives_a_warning():
-    text = '[cluster]\nversion = "1.0.0-rc3"\n[cloud]\nmetrics_agent = false\n[cloud.kubernetes]'
-    assert "cloud.metrics_agent" in str(load_config_text(text).warnings)

@@ -64,20 +64,6 @@ def test_a_new_core_node_waits_for_the_restore(supervisor, change, is_complete):
 
 
 @pytest.mark.parametrize(
-    ("key", "expected"),
-    [
-        ("", "no no"),
-        ("aether-infra.lock.x\thold 1 10", "yes no"),
-        ("aether-infra.lock.x\tdrain 1 10", "yes yes"),
-    ],
-    ids=["no keys", "a deployment starts instances", "a deployment stops instances"],
-)
-def test_whether_a_worker_has_synced_and_must_drain(supervisor, key, expected):
-    commands = f"overrides='{key}' locks='{key}'; {APPLICATIONS}echo $has_state $is_draining"
-    assert supervisor(commands, "worker") == expected
-
-
-@pytest.mark.parametrize(
     ("change", "is_sooner"),
     [(":", False), ("state=isolated", True), ("state=unknown; create unmanaged", False)],
 )

@@ -26,9 +26,14 @@ VIEWS = {
     "peers stay silent, and writes fail": (f"{SILENT}; observe_node; pause 25", "alone no"),
     "peers stay silent, but writes succeed": ("down a c; observe_node; pause 25", "connected yes"),
     "silent peers do not restore a quorum": (f"{SILENT} has_quorum=no", "alone no"),
-    "a write beside a worker proves nothing": (
+    "a write beside a forwarding worker of 0.14.0 proves nothing": (
         "down a c; view_own='a a b worker'; observe_node; pause 25",
         "alone no",
+    ),
+    "forwarding workers of 0.14.0 are no quorum": ("down a c; view_own='b b worker-1 worker-2'", "alone no"),
+    "a core node restarts beside them": (
+        "down c; view_own='a a b worker-1 worker-2' view_a='a a b worker-1 worker-2'",
+        "connected yes",
     ),
     "dropped for lack of DNS": (f"{DROPPED}; create health/dns", "leaderless yes"),
 }
@@ -46,11 +51,6 @@ def test_a_node_notices_that_the_first_one_is_down(supervisor, host, lacks_first
     assert supervisor(f"{JOINED}; down {host}; observe_node; echo $lacks_first") == lacks_first
 
 
-def test_a_worker_stays_connected_when_one_core_node_has_restarted(supervisor):
-    views = "view_own='a a b c worker' view_a='a a b c worker' view_b='a a b c worker'"
-    assert supervisor(f"{JOINED}; {views}; observe_node; classify_node", "worker") == "connected"
-
-
 LOSSES = {
     "lost": (":", True),
     "only just lost": ("idle_seconds=19", False),
@@ -58,7 +58,7 @@ LOSSES = {
     "only just disconnected": ("is_ready=no idle_seconds=9", False),
     "the others have a quorum": ("state=isolated", False),
     "it has never joined": ("has_joined=no", False),
-    "a worker keeps the state": ("view_own='none b worker'", False),
+    "a forwarding worker of 0.14.0 keeps the state": ("view_own='none b worker'", False),
     "only writes fail": ("has_quorum=yes writes=false", False),
     "suspended, and writes fail": ("has_quorum=yes is_suspended=yes writes=false", True),
     "suspended, but writes succeed": ("has_quorum=yes is_suspended=yes", False),

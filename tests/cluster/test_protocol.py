@@ -19,7 +19,7 @@ from aether_infra.applications.strategies import InPlace, choose_strategy
 from aether_infra.applications.temporary_copy import describe_copy
 from aether_infra.cluster.dialects import ALPHA, RC4, Bug
 from aether_infra.cluster.protocol import updates_in_place
-from aether_infra.cluster.releases import RELEASES, explain_no_standalone_workers
+from aether_infra.cluster.releases import RELEASES, explain_no_workers
 from aether_infra.cluster.scripts import strip_comments
 from aether_infra.cluster.supervisor import STANDALONE_SCRIPTS, list_sources, read_source
 from aether_infra.cluster.supervisor.protocol_variables import render_awk, render_shell
@@ -98,7 +98,7 @@ def test_the_cli_and_the_keeper_choose_the_same_strategy(shell, dialect, is_in_p
 
 
 def test_standalone_workers_exist_only_for_the_strategy_that_they_implement():
-    supported = [each for each in RELEASES if not explain_no_standalone_workers(each)]
+    supported = [each for each in RELEASES if not explain_no_workers(each)]
     assert {updates_in_place(each.dialect) for each in supported} == {False}
 
 

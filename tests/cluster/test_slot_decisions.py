@@ -7,7 +7,6 @@ import subprocess
 import pytest
 from prerequisites import require_linux
 
-from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.supervisor import SLOT_SCRIPTS, join_scripts, render_supervisor
 
 SCRIPT = render_supervisor(("basics.sh", "slot-timeouts.sh", "slot-protocol.sh", "decide-slot.sh"))
@@ -18,7 +17,7 @@ WAITING = ["waiting a same new", "waiting b same new"]
 def decide(call: str, lines: list[str], variables: str) -> str:
     """Run a decision of the first of three slots."""
     require_linux()
-    defaults = "CORE_MAX=3 fingerprint=same is_core=yes is_retiring=no is_rolling=no"
+    defaults = "CORE_MAX=3 fingerprint=same is_retiring=no is_rolling=no"
     script = (
         f'START_SECONDS=180\n{SCRIPT}{defaults} api=supported {variables}\ncount_slots "$(echo "$1")"\n{call}'
     )
@@ -42,9 +41,6 @@ def decide(call: str, lines: list[str], variables: str) -> str:
         (["waiting fresh same new", B, C], 9999, "", "degraded"),
         (["waiting fresh other new", B, C], 9999, "fingerprint=other", "wait"),
         ([*WAITING, "waiting c same new"], 0, "is_retiring=yes", "wait"),
-        ([A, B, ""], 0, "is_core=no", "start"),
-        ([A, "", ""], 0, "is_core=no", "wait"),
-        ([*WAITING, "waiting c same new"], 0, "is_core=no", "wait"),
     ],
 )
 def test_decision_while_waiting(lines: list[str], seconds: int, variables: str, decision: str) -> None:
@@ -60,7 +56,6 @@ def test_decision_while_waiting(lines: list[str], seconds: int, variables: str, 
         ([A, "stopping b same new a,b,c", "waiting fresh same new"], 0, "", "lost its quorum"),
         (["starting a same new a,b,c", WAITING[1], ""], 0, "slot_state=starting", ""),
         (["starting a same new a,b,c", "waiting fresh same new", C], 0, "slot_state=starting", "had formed"),
-        ([A, "waiting fresh same new", ""], 0, "slot_state=starting is_core=no", ""),
         ([A, "waiting fresh same new", ""], 0, "", ""),  # the cluster had formed
         (
             [
@@ -76,9 +71,8 @@ def test_decision_while_waiting(lines: list[str], seconds: int, variables: str, 
         ([A, B, "waiting fresh same new"], 0, "is_rolling=yes", "rollout"),
         ([A, B, "waiting fresh other new"], 0, "is_rolling=yes", ""),  # it must copy the applications first
         ([A, B, "stopping c same retry-0 a,b,c"], 0, "", "rollout"),
-        ([A, B, "waiting fresh same retry-2"], 0, "", "rollout"),  # a slot of Aether Infra 0.6.0
-        ([A, B, "waiting c same retry-1"], 0, "", ""),  # it is about to join this roster
-        ([A, B, "running c same retry-1 a,b,c"], 0, "", ""),
+        ([A, B, "waiting c same retry-0"], 0, "", ""),  # it is about to join this roster
+        ([A, B, "running c same retry-0 a,b,c"], 0, "", ""),
         ([A, B, "stopping c same survivor a,b,c"], 0, "", ""),
         ([A, B, C], 239, "", ""),
         ([A, B, C], 240, "", "not been healthy"),
@@ -99,11 +93,3 @@ def test_shellcheck_accepts_the_supervisor() -> None:
     assert not subprocess.run(
         command, input=script, capture_output=True, text=True, timeout=120, check=False
     ).stdout
-
-
-def test_a_construct_drops_the_workers_that_the_release_cannot_admit() -> None:
-    with pytest.warns(UserWarning, match="cannot admit workers"):
-        cluster = AetherCluster.for_image(
-            "ghcr.io/pragmaticalabs/aether-node:1.0.0-rc5", "a", (3, 4, 9), 8070
-        )
-    assert cluster.max_nodes == 3

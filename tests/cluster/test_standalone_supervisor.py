@@ -279,22 +279,3 @@ def test_only_a_lock_ends_the_pause_of_the_leader(shell, key, is_woken):
     commands = 'get() { echo "$keys"; }; pause() { printf .; }; pause_until_locked'
     pauses = shell(commands, keys=f'{{"aether-infra.{key}":"aether-infra.lock.y"}}', INTERVAL_SECONDS=10)
     assert (pauses == ".") == is_woken
-
-
-@pytest.mark.parametrize(
-    ("lock", "is_starting", "removed"),
-    [("", "false", "61 expired"), ("", "true", ""), (',"aether-infra.lock.y":"hold 1 10"', "false", "")],
-    ids=["idle", "a node starts", "the holder still renews it"],
-)
-def test_the_leader_removes_the_expired_lock_that_silences_older_workers(shell, lock, is_starting, removed):
-    commands = f"""
-        get() {{ echo '{{"aether-infra.expired":"aether-infra.lock.y"{lock}}}'; }}
-        get_all() {{ get; }}
-        now() {{ echo "$clock"; }}
-        read_status() {{ leader=a; }}
-        is_any_node_starting() {{ {is_starting}; }}
-        delete_resource() {{ printf %s "$clock ${{1##*.}}"; }}
-        touch "$TMP/connected"
-        for clock in 0 60 61; do forget_vanished_workers; done
-    """
-    assert shell(commands) == removed

@@ -91,7 +91,6 @@ def test_only_an_instance_that_may_still_start_gets_time(shell, is_lost, seconds
 REFORM = "create reform; down a b c; flags_a=waiting flags_b=waiting flags_c=waiting"
 TURNS = {
     "first of a new cluster": ("a", "down b c", 0),
-    "the release needs no delay": ("c", "REJOIN_SECONDS=0; down a b", 0),
     "follows the previous node": ("c", "down a b; at 1 'up a'; at 5 'up b'", 17),
     "no earlier node ever starts": ("c", "down a b", 132),
     "an earlier node may be waiting too": ("c", "down b", 37),

@@ -28,10 +28,10 @@ def form(cluster: SupervisedCluster) -> list[Node]:
 
 
 def split(cluster: SupervisedCluster, *, is_healed: bool = False) -> None:
-    """Leave node-1 as the leader of the workers. Aether does not reconnect when the network has healed."""
+    """Cut off node-1, which stays its own leader. Aether does not reconnect when the network has healed."""
 
     def update_views() -> None:
-        for side in (CORE[1:], [each for each in cluster.nodes if each not in CORE[1:]]):
+        for side in (CORE[1:], CORE[:1]):
             for node in map(cluster.nodes.get, side):
                 node.leader, node.members = side[0], side
                 node.unreachable = () if is_healed else cluster.nodes.keys() - side
@@ -49,45 +49,6 @@ def test_a_minority_leaves_the_load_balancer_and_only_it_restarts(cluster):
     cluster.run(50)
     assert first.stops == 1
     assert all(node.has_flag("serving") and not node.stops for node in majority)
-
-
-def test_a_worker_starts_only_when_all_core_nodes_agree_on_a_leader(cluster):
-    form(cluster)
-    worker = cluster.add("worker")
-    for is_healed in (False, True):
-        split(cluster, is_healed=is_healed)
-        assert not cluster.run(15, until=lambda: worker.starts)
-    cluster.update_views = cluster.connect_all
-    assert cluster.run(15, until=lambda: worker.starts)
-
-
-def test_a_starting_worker_stops_as_soon_as_a_partition_begins(cluster):
-    form(cluster)
-    worker = cluster.add("worker")
-    assert cluster.run(5, until=lambda: worker.starts)
-    split(cluster)
-    assert cluster.run(2, until=lambda: worker.stops)
-
-
-def test_a_worker_that_starts_too_slowly_does_not_escape_these_checks(cluster):
-    form(cluster)
-    worker = cluster.add("worker")
-    worker.responses = {"/health/live": None}
-    assert cluster.run(5, until=lambda: worker.starts)
-    for node in cluster.nodes.values():
-        node.wakes_at += 180
-    assert cluster.run(185, until=lambda: worker.stops)
-
-
-@pytest.mark.parametrize(("role", "is_admitted"), [("WORKER", True), ("CORE", False)])
-def test_a_worker_that_keeps_its_vote_stops_without_having_served(cluster, role, is_admitted):
-    form(cluster)
-    worker = cluster.add("worker")
-    worker.role = role
-    assert cluster.run(5, until=lambda: worker.starts)
-    worker.keys = dict(cluster.nodes["node-1"].keys)
-    assert cluster.run(25, until=lambda: worker.has_flag("serving")) == is_admitted
-    assert bool(worker.stops) != is_admitted
 
 
 @pytest.mark.parametrize("stuck", [pytest.param("node-1", marks=pytest.mark.weekly), "node-2"])
@@ -117,9 +78,9 @@ def test_a_survivor_restarts_if_it_keeps_a_dead_connection_to_a_node_that_has_re
 @pytest.mark.parametrize(
     ("members", "can_write", "stops"),
     [(CORE[:2], False, 1), (CORE[:2], True, 0), (CORE[:1], False, 1), ((*CORE[:2], "worker"), False, 0)],
-    ids=["dead connection", "live connection", "no connection", "worker"],
+    ids=["dead connection", "live connection", "no connection", "forwarding worker of 0.14.0"],
 )
-def test_a_survivor_restarts_once_the_quorum_is_lost_unless_it_has_a_worker(
+def test_a_survivor_restarts_once_the_quorum_is_lost_unless_a_worker_hides_that(
     cluster, members, can_write, stops
 ):
     survivor, *_ = form(cluster)

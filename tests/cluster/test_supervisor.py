@@ -17,7 +17,7 @@ from quorum_cases import distinct_cases
 from aether_infra.applications.desired import Record
 from aether_infra.cluster.quorum import DOWN, UP
 from aether_infra.cluster.scripts import strip_python_comments
-from aether_infra.cluster.supervisor import read_source
+from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, SLOT_SCRIPTS, read_source
 
 TEXT = st.text(st.sampled_from('ab ,:{}[]"\\/\t\n&%é😀'), max_size=6)
 SCALARS = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | TEXT
@@ -152,17 +152,16 @@ def test_only_a_node_that_rejects_the_client_key_gets_the_operator_key(shell, st
 
 
 HEALTHY = {
-    "api": "supported", "is_alive": "yes", "is_core": "yes", "size": 3, "leader": "b", "connections": 2, "led_peers": 2,
+    "api": "supported", "is_alive": "yes", "size": 3, "leader": "b", "connections": 2, "led_peers": 2,
     "live_peers": 2, "misses_connection": "no", "has_joined": "yes", "state_seconds": 1000,
-    "uptime": 1000, "START_SECONDS": 180, "restarts": 0, "lost_routes": "no", "is_draining": "no", "runs_all": "yes",
-    "is_complete": "yes", "has_state": "yes", "is_ready": "no",
+    "uptime": 1000, "START_SECONDS": 180, "restarts": 0, "lost_routes": "no", "runs_all": "yes",
+    "is_complete": "yes", "is_ready": "no",
     "stuck_seconds": 0, "idle_seconds": 0, "INTERVAL_SECONDS": 10, "is_cut_off": "no",
-    "can_write": "yes", "strangers": 0, "leaderless_seconds": 1000, "has_quorum": "yes", "flags": "",
+    "can_write": "yes", "leaderless_seconds": 1000, "has_quorum": "yes", "flags": "",
 }  # fmt: skip
 NO_LEADER = {"leader": "none", "led_peers": 0, "connections": 0}
 MINORITY = {"led_peers": 0, "connections": 0, "live_peers": 0, "has_quorum": "no"}
 JOINING = {"has_joined": "no", "state_seconds": 40}
-WORKER = {"is_core": "no", "connections": 3}
 LAST_NODE = NO_LEADER | {"later_count": 0}
 DRAINED = LAST_NODE | {"idle_seconds": 30}
 LACKS_SLICE = {
@@ -191,7 +190,6 @@ DECISIONS = {
         "connected wait",
     ),
     "joins once it runs the slice": (LACKS_SLICE | {"runs_all": "yes"}, "connected join serves"),
-    "a worker runs no slice": (WORKER | LACKS_SLICE, "connected join serves"),
     "stuck before it joins": (
         JOINING | {"is_complete": "no", "stuck_seconds": 15, "idle_seconds": 100},
         "connected repair",
@@ -244,25 +242,9 @@ DECISIONS = {
     "drains for a new size": ({"next_size": 5}, "connected wait"),
     "new size": ({"next_size": 5, "idle_seconds": 30}, "connected restart"),
     "no quorum": (NO_LEADER | MINORITY, "alone proceed"),
-    "leader that only workers follow": (MINORITY | {"leader": "a"}, "alone proceed"),
+    "leader that no core node follows": (MINORITY | {"leader": "a"}, "alone proceed"),
     "core node needs no routes": ({"lost_routes": "yes"}, "connected wait serves"),
     "core node lacks route and instance": ({"lost_routes": "yes", "runs_all": "no"}, "connected wait"),
-    "the same during a deployment": (
-        {"lost_routes": "yes", "runs_all": "no", "locks": "x"},
-        "connected wait",
-    ),
-    "worker": (WORKER, "connected wait serves"),
-    "worker before a deployment": (WORKER | {"is_draining": "yes", "locks": "x"}, "connected wait"),
-    "worker during a deployment": (WORKER | {"lost_routes": "yes", "locks": "x"}, "connected wait"),
-    "worker after a deployment": (WORKER | {"lost_routes": "yes"}, "connected restart"),
-    "worker without the state": (WORKER | JOINING | {"has_state": "no"}, "connected restart"),
-    "worker during an election": (WORKER | NO_LEADER | {"live_peers": 2}, "alone proceed serves"),
-    "worker while the quorum is lost": (WORKER | NO_LEADER | MINORITY | {"live_peers": 1}, "alone proceed"),
-    "core nodes return without a leader": (WORKER | NO_LEADER | {"strangers": 1}, "isolated repair"),
-    "the worker leaves the load balancer first": (
-        WORKER | NO_LEADER | {"strangers": 1, "state_seconds": 10},
-        "isolated wait",
-    ),
     "its turn to repair writes": (
         JOINING | NO_LEADER | {"can_write": "no", "stuck_seconds": 20, "idle_seconds": 30},
         "leaderless repair",
@@ -278,7 +260,6 @@ DECISIONS = {
         {"api": "unknown", "state_seconds": 10, "is_ready": "yes"},
         "unknown wait",
     ),
-    "worker of a later release": (WORKER | {"api": "unknown"}, "unknown fall-back serves"),
     "never starts": ({"is_alive": "no", "uptime": 180, "has_joined": "no"}, "dead restart"),
     "more time after a restart": (
         JOINING | {"connections": 0, "restarts": 1, "state_seconds": 79},
@@ -302,16 +283,6 @@ DECISIONS = {
     "that election fails": (DRAINED | {"live_peers": 1, "leaderless_seconds": 120}, "leaderless repair"),
     "a new cluster waits for its last node": (JOINING | DRAINED | {"live_peers": 1}, "alone proceed"),
     "one peer with a leader is no quorum": (NO_LEADER | {"led_peers": 1}, "leaderless wait"),
-    "peers without a leader have dropped it": (NO_LEADER | {"strangers": 2}, "leaderless wait"),
-    "a new worker is isolated": (
-        WORKER | JOINING | {"connections": 0, "state_seconds": 20},
-        "isolated restart",
-    ),
-    "a new worker is not yet listed": (WORKER | JOINING | NO_LEADER | {"strangers": 1}, "alone proceed"),
-    "worker has just lost its routes": (
-        WORKER | {"lost_routes": "yes", "state_seconds": 0},
-        "connected restart",
-    ),
 }
 
 
@@ -367,6 +338,19 @@ def test_sigterm_during_a_restart_ends_the_container(shell):
         """
     commands = (fakes + read_source("start-node.sh")).replace("/tmp/", "/SANDBOX/")  # noqa: S108
     assert shell(f"exec 2>/dev/null\n{commands}", DRAIN_SECONDS=0) == "started\n"
+
+
+@pytest.mark.parametrize("scripts", [FIXED_ID_SCRIPTS, SLOT_SCRIPTS], ids=lambda scripts: scripts[-1])
+@pytest.mark.parametrize("node_id", ["", "worker-1"])
+def test_a_node_outside_the_peer_list_does_not_start(shell, scripts, node_id):
+    main = read_source(scripts[-1]).replace("/tmp/", "/SANDBOX/")  # noqa: S108
+    commands = f"""prepare_node() {{ echo starts; exit; }}; ({main}) 2>&1; echo $?"""
+    refusal, status = shell(commands, "", {"NODE_ID": node_id}, scripts=scripts).splitlines()
+    assert refusal.startswith(
+        f"aether-infra: the node cannot start: NODE_ID '{node_id}' is not in CLUSTER_PEERS"
+    )
+    assert status == "1"
+    assert shell(commands, "", {"NODE_ID": "b"}, scripts=scripts) == "starts\n0\n"
 
 
 WANT = "want g:app:2 g:db:2 3 0\nwant g:app:2 g:web:2 3 1\n"
@@ -549,7 +533,6 @@ def test_plan(shell, facts, is_applied, plan):
         (":", "misses_peers 0", True),
         (":", "misses_peers 1; misses_peers 0", False),
         ('is_live() { [ "$1" = b ]; }', "misses_peers 0", True),
-        ("is_core=no", "misses_peers 0", False),
         (":", "clock=3599; misses_peers 0", True),
         (":", "clock=3600; misses_peers 0", False),
         (":", "MANAGEMENT_PORT=9000; misses_peers 0", False),

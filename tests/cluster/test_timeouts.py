@@ -19,10 +19,8 @@ CONDITIONS = {
     "ISOLATED_TIMEOUT": ("state=isolated has_joined=yes", "repair", 20),
     "SYNCING_TIMEOUT": ("state=isolated has_joined=no is_ready=no", "restart", 40),
     "LEADERLESS_TIMEOUT": ("state=leaderless leaderless_seconds=$state_seconds", "restart", 60),
-    "VOTING_TIMEOUT": ("state=voting", "restart", 20),
     "UNKNOWN_API_TIMEOUT": ("state=unknown", "fall-back", 60),
     "JOIN_TIMEOUT": ("state=connected", "join", 120),
-    "MISSING_ROUTES_TIMEOUT": ("state=connected is_core=no", "restart", 20),
     "STUCK_TIMEOUT": ("state=connected stuck_seconds=$state_seconds", "repair", 15),
 }
 

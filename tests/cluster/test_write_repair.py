@@ -35,7 +35,6 @@ PROBES = {
     ),
     "new cluster": ("admin_request() { echo '{}'; }; probe_at 100", "ok"),
     "rejected admin key": ("admin_request() { false; }; probe_at 100", "ok"),
-    "worker": ("is_core=no; probe_at 100", "ok"),
     "lost quorum": ("writes=false; probe_at 100; is_live() { [ $1 = 127.0.0.1 ]; }; probe_at 115", "100 ok"),
     "the quorum returns": (
         "probe_at 100; is_live() { false; }; probe_at 115; is_live() { :; }; probe_at 130",

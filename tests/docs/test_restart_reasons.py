@@ -41,7 +41,7 @@ def test_the_page_lists_exactly_the_reasons_of_the_supervisors() -> None:
 
 
 def test_the_page_lists_each_reason_of_a_standalone_worker() -> None:
-    section = PAGE.partition("## A standalone worker does not serve")[2].partition("\n## ")[0]
+    section = PAGE.partition("## A worker does not serve")[2].partition("\n## ")[0]
     source = re.sub(r"\$\(cat .*?\)", "…", read_source("watch-worker.sh"))
     source = OPTIONAL_TEXT.sub("", source) + OPTIONAL_TEXT.sub(r"\1", source)
     reasons = {VALUE.sub("…", text) for _, text in re.findall(r"""echo (['"])(\w.*?)\1""", source)}

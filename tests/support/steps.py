@@ -42,7 +42,6 @@ class Step(StrEnum):
     FAIL_UPDATE = auto()
     DELETE_PROBE = auto()
     MIX_SDKS = auto()
-    SLOW_REQUEST = auto()
     EXECUTE = auto()
 
 
@@ -50,7 +49,7 @@ class Step(StrEnum):
 class OnNode:
     """A step of `real_cluster.py` that singles out one core node."""
 
-    name: Literal["split", "survive", "redeploy", "recover"]
+    name: Literal["split", "redeploy", "recover"]
     number: int
 
     def __str__(self) -> str:
@@ -76,10 +75,9 @@ class Cut:
 @frozen
 class Outage:
     seconds: int
-    of_leader: bool = False
 
     def __str__(self) -> str:
-        return f"{'leader_outage' if self.of_leader else 'outage'}={self.seconds}"
+        return f"outage={self.seconds}"
 
 
 @frozen
@@ -117,7 +115,7 @@ class Delete:
 
 @frozen
 class Stress:
-    """A step of `stressed_cluster.py`, `limited_cluster.py` or `standalone_cluster.py`."""
+    """A step of `stressed_cluster.py`, `limited_cluster.py`, `standalone_cluster.py` or one of their subclasses."""
 
     name: str
     argument: str = ""

@@ -32,7 +32,7 @@ call() {
 now() { call now; }
 # The keeper has its round whenever the watcher waits.
 pause() {
-    if [ "$is_core" = yes ] && [ -e /tmp/connected ] && [ -z "$is_keeping" ]; then
+    if [ -e /tmp/connected ] && [ -z "$is_keeping" ]; then
         set -- "$1" "$leader" "$members"
         is_keeping=yes; run_keeper_round; is_keeping='' leader=$2 members=$3
     fi
@@ -79,7 +79,6 @@ class Node:
     """Whether it uses the CPU, or responds on its application port."""
     has_api: bool = True
     """Whether its management port responds."""
-    role: str = "CORE"
     keys: dict[str, str] = field(factory=dict)
     """The dynamic configuration. A new process gets later writes, but earlier ones only if the test syncs it."""
     responses: dict[str, Any] = field(factory=dict)
@@ -92,7 +91,7 @@ class Node:
 
 
 class SupervisedCluster:
-    """Three core nodes and any workers. `update_views` plays the part of the consensus, before each request."""
+    """Three core nodes. `update_views` plays the part of the consensus, before each request."""
 
     def __init__(self, directory: Path) -> None:
         require_linux()
@@ -212,7 +211,6 @@ class SupervisedCluster:
                 "leader": node.leader,
                 "cluster": {"nodes": [{"id": id_} for id_ in node.members]},
             },
-            "/api/nodes": {"nodes": [{"nodeId": node.id, "role": node.role}]},
             "/api/config/overrides": node.keys,
         }.get(path)
 

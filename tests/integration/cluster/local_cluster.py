@@ -549,7 +549,7 @@ class Cluster:
         self.wait_for_workers()
 
     def create_worker(self) -> Node:
-        """A worker that has not been started. A forwarding one restarts whenever it loses a core node."""
+        """A worker that has not been started. Its supervisor may restart it."""
         stack = json.loads(self.options.stack.read_text(encoding="utf-8"))
         definition = stacks.read_worker(stack, f"worker-{len(self.workers) + 1}")
         worker = Node(WORKER_NUMBER + len(self.workers), definition, self.options)
@@ -562,22 +562,16 @@ class Cluster:
         self.wait_for("workers serve", lambda: all(worker.serves("") for worker in self.workers))
 
     def outage(self, seconds: str) -> None:
-        """Kill all core nodes but the leader, and start them again after a while."""
-        leader = self.nodes[0].leader()
-        self.lose_quorum([node for node in self.nodes if node.id != leader], int(seconds))
+        """Kill all core nodes but the leader for a while. Soon after they return, the cluster must accept writes.
 
-    def leader_outage(self, seconds: str) -> None:
-        """Kill all core nodes but one follower, and start them again after a while."""
+        It must also have its state, which survives only beside a forwarding worker of 0.14.0.
+        """
         leader = self.nodes[0].leader()
-        *_, survivor = (node for node in self.nodes if node.id != leader)
-        self.lose_quorum([node for node in self.nodes if node is not survivor], int(seconds))
-
-    def lose_quorum(self, lost: Sequence[Node], seconds: int) -> None:
-        """Kill some core nodes. Soon after they return, the cluster must accept writes, and still have its state."""
+        lost = [node for node in self.nodes if node.id != leader]
         self.wait_for_workers()
         for number in range(MAX_PHASES_AHEAD):
             self.nodes[0].write(str(number))
-        self.kill_containers(dict.fromkeys(lost, seconds))
+        self.kill_containers(dict.fromkeys(lost, int(seconds)))
         returned_at = time.monotonic()
         for node in self.nodes:
             node.pause_seconds, node.may_restart = 5, True
@@ -822,7 +816,7 @@ def main(
         "steps",
         nargs="+",
         help=f"{steps}, restart[=SECONDS], drift, stick[=lose], scrape, forget, load, count, worker, "
-        "stall, outage=SECONDS, leader_outage=SECONDS",
+        "stall, outage=SECONDS",
     )
     parser.add_argument("--jar", type=Path, help="the JAR of a real node; default: a fake")
     parser.add_argument("--java", type=Path, default=shutil.which("java"), help="default: the one in PATH")

@@ -1,4 +1,4 @@
-"""Builds of the demo application that show which code has handled a request, and how often."""
+"""Builds of the demo application that show which code has handled a request."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def write_jar(target: Path, files: dict[str, bytes]) -> Path:
 
 
 def build_probe(name: str, directory: Path, java: Path, node_jar: Path) -> list[Path]:
-    """Write a slice whose `POST /hello/SECONDS` logs a line, waits, and responds with the name of the build.
+    """Write a slice whose `POST /hello/NAME` responds with the name of the build.
 
     All builds have the same version.
 

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from http import HTTPStatus
 from pathlib import Path
 
-from local_cluster import FOREVER, OPERATOR_KEY, Cluster, Node, containers, log, main, read_artifact
+from local_cluster import OPERATOR_KEY, Cluster, Node, log, main, read_artifact
 from probe_slice import build_probe, change_version, pad_jar
 
 from aether_infra.applications.desired import SharedState
@@ -26,7 +26,7 @@ CLI = (Path(sys.executable).with_name("aether-infra"),)
 DETECTION_SECONDS = 45
 """Time for both sides of a partition to drop each other."""
 MINORITY_SECONDS = 40
-"""Time for which writes are sent to the minority. A worker that is not held back votes well before its end."""
+"""Time for which writes are sent to the minority."""
 HEALTHY_SECONDS = 120
 """Time from the start of the lost core nodes' containers until `status` is healthy."""
 
@@ -35,9 +35,9 @@ def url_of(node: Node) -> str:
     return f"http://{node.address}:{node.settings['MANAGEMENT_PORT']}"
 
 
-def call_probe(node: Node, seconds: int = 0) -> str | int:
+def call_probe(node: Node) -> str | int:
     """The build that has handled a request to a node, or the HTTP status of the failure."""
-    status, content = node.get(f"/hello/{seconds}", port=node.application_port, change=b"{}")
+    status, content = node.get("/hello/you", port=node.application_port, change=b"{}")
     return content["message"] if status == HTTPStatus.OK else status
 
 
@@ -102,7 +102,7 @@ class RealCluster(Cluster):
         """The CLI must learn that every node has the repairs, and the size of its heap."""
         api = ManagementApi.connect(url_of(self.nodes[0]), OPERATOR_KEY)
         report = JvmReport(Repairs.APPLIED, 256, Repairs.APPLIED, service=Repairs.APPLIED)
-        expected = [report] * (len(self.nodes) + len(self.workers))
+        expected = [report] * len(self.nodes)
 
         def have_all_reported() -> bool:
             return [*read_jvms(api, SharedState.read(api), read_membership(api)).by_node.values()] == expected
@@ -161,61 +161,26 @@ class RealCluster(Cluster):
         builds = list(map(call_probe, self.nodes))
         assert set(builds) == {self.build}, f"{builds} serve instead of {self.build}"
 
-    def slow_request(self) -> None:
-        """Send a POST request of 6 s through a worker. It must run once."""
-        assert call_probe(self.workers[0], seconds=6) == self.build
-        logs = "".join(node.log.read_text(encoding="utf-8") for node in self.nodes)
-        assert logs.count("handling a request of 6 s") == 1
-
     def split(self, number: str) -> None:
-        """Cut off a core node with all workers, start another worker on its side, and heal the partition."""
+        """Cut off a core node, and heal the partition. Meanwhile it must commit nothing, and get no requests."""
         node, majority = self.single_out(number)
         processes = list(map(Node.java, majority))
-        worker = self.create_worker()
-        minority = [node, *self.workers]
-        for side, other_side in ((minority, majority), (majority, minority)):
-            for each in side:
-                each.block([other.number for other in other_side])
+        node.block([each.number for each in majority])
+        for each in majority:
+            each.block([node.number])
         time.sleep(DETECTION_SECONDS)
-        self.start_in_minority(worker, node)
-        self.wait_for("the majority commits", lambda: majority[0].write("majority"))
-        for each in (*minority, *majority):
-            each.block(())
-        self.wait_until_healed()
-        assert processes == list(map(Node.java, majority)), "a node of the majority has restarted"
-
-    def survive(self, number: str) -> None:
-        """Kill all core nodes but one, start a worker beside it, and let the others return."""
-        node, lost = self.single_out(number)
-        outage = self.pool.submit(self.take_down, lost, DETECTION_SECONDS + MINORITY_SECONDS + 10)
-        time.sleep(DETECTION_SECONDS)
-        self.start_in_minority(self.create_worker(), node)
-        outage.result()
-        self.wait_until_healed()
-
-    def start_in_minority(self, worker: Node, node: Node) -> None:
-        """Start a worker. Its side must commit nothing, and be out of the load balancer."""
-        worker.start()
         value, until = f"minority {time.monotonic()}", time.monotonic() + MINORITY_SECONDS
         while time.monotonic() < until:
             assert not node.write(value), "the minority has confirmed a write"
             assert node.read() != value, "the minority has applied a write"
             time.sleep(1)
-        assert not [each.id for each in (node, *self.workers) if each.serves("")], (
-            "the minority gets requests"
-        )
-
-    def wait_until_healed(self) -> None:
-        """Wait until the cluster is healthy and its workers serve without a vote. Then delete them."""
-        self.wait_for_workers()
+        assert not node.serves(""), "the minority gets requests"
+        self.wait_for("the majority commits", lambda: majority[0].write("majority"))
+        for each in self.nodes:
+            each.block(())
         self.wait_for_status()
         assert len(set(map(Node.leader, self.nodes))) == 1, "there are two leaders"
-        assert not any(map(Node.is_ready, self.workers)), "a worker votes"
-        for worker in self.workers:
-            worker.pause_seconds = FOREVER
-            containers.stop(worker.containers[0].process.pid, 30)
-        self.wait_for("workers deleted", lambda: not any(worker.address for worker in self.workers))
-        self.workers.clear()
+        assert processes == list(map(Node.java, majority)), "a node of the majority has restarted"
 
     def redeploy(self, number: str) -> None:
         """Deploy a changed JAR of the same version while a core node returns, and then restart that node."""

@@ -10,7 +10,7 @@ from functools import partial
 
 import pytest
 from cluster_scenarios import MARKS, NEEDS_REAL_NODES, run_steps, write_stack
-from steps import OnNode, Outage, Roll, Step
+from steps import OnNode, Roll, Step
 
 from aether_infra.aws.constructs.fargate import FargateCluster
 
@@ -25,7 +25,7 @@ def repeat(name, times):
 
 @pytest.fixture
 def scenario(subtests, tmp_path):
-    stack = write(tmp_path / "stack.json", max_nodes=6)
+    stack = write(tmp_path / "stack.json")
     return partial(run_steps, subtests, "real_cluster.py", stack, Step.START, Step.DEPLOY_PROBE)
 
 
@@ -33,8 +33,8 @@ def test_each_recovery_once(scenario):
     scenario(OnNode("redeploy", 1), OnNode("recover", 2), Step.MIX_SDKS, Step.EXECUTE)
 
 
-def test_each_guarantee_about_workers_once(scenario):
-    scenario(Step.WORKER, Step.CHECK_REPAIRS, Step.SLOW_REQUEST, Outage(seconds=180), OnNode("split", 1))
+def test_all_nodes_have_the_repairs_and_a_partition_has_one_quorum(scenario):
+    scenario(Step.CHECK_REPAIRS, OnNode("split", 1))
 
 
 def test_an_application_is_updated_or_rolled_back(scenario):
@@ -42,17 +42,9 @@ def test_an_application_is_updated_or_rolled_back(scenario):
     scenario(Step.UPDATE, Step.CHECK_HISTORY, Step.FAIL_UPDATE, Step.DELETE_PROBE)
 
 
-def test_a_worker_beside_a_cut_off_core_node_forms_no_second_quorum(scenario):
-    """The first partition cuts off the leader with two established workers."""
-    scenario(Step.WORKER, Step.WORKER, *repeat("split", 5))
-
-
-def test_a_worker_beside_the_only_survivor_forms_no_quorum(scenario):
-    scenario(*repeat("survive", 5))
-
-
-def test_a_slow_request_through_a_worker_runs_once(scenario):
-    scenario(Step.WORKER, Step.CHECK_REPAIRS, Step.SLOW_REQUEST)
+def test_a_cut_off_core_node_forms_no_second_quorum(scenario):
+    """The first partition cuts off the leader."""
+    scenario(*repeat("split", 5))
 
 
 def test_a_returning_node_never_brings_back_an_older_build(scenario):

@@ -51,13 +51,10 @@ def scenario(subtests, patched_jar):
     return partial(run_steps, subtests, str(Path(__file__).with_name("web_cluster.py")), jar=str(patched_jar))
 
 
-@pytest.mark.parametrize("workers", ["standalone", "forwarding"])
 @pytest.mark.parametrize("callers", ["keys", "tokens"])
-def test_every_node_gives_the_right_responses_with_and_without_haproxy(callers, workers, scenario, tmp_path):
+def test_every_node_gives_the_right_responses_with_and_without_haproxy(callers, scenario, tmp_path):
     settings = {"app-http": TOKENS} if callers == "tokens" else {}
-    stack = write_stack(
-        tmp_path / "stack.json", **WEB, settings=settings, worker_mode=workers, max_concurrent_requests=32
-    )
+    stack = write_stack(tmp_path / "stack.json", **WEB, settings=settings, max_concurrent_requests=32)
     scenario(stack, Step.START, *map(Stress, ["release", "check_table", "check_management_api", "browse"]))
 
 

@@ -80,10 +80,6 @@ class WebCluster(Cluster):
     def all_nodes(self) -> list[Node]:
         return self.nodes + self.workers
 
-    def only_forwards(self, node: Node) -> bool:
-        """A standalone worker is a cluster of its own."""
-        return node in self.workers and node.get("/api/status")[1]["cluster"]["nodeCount"] > 1
-
     def send(self, connection: http.client.HTTPConnection, row: Row) -> tuple[http.client.HTTPResponse, str]:
         headers = {**self.credentials.get(row.caller, {}), **row.headers}
         connection.request(*row.request.split(), row.body, headers)
@@ -143,7 +139,7 @@ class WebCluster(Cluster):
         for node in self.all_nodes:
             for port in {node.application_port, node.aether_port}:
                 with connect(node, port) as connection:
-                    for row in list_rows(only_forwards=self.only_forwards(node)):
+                    for row in list_rows(only_forwards=False):
                         count += 1
                         problems += [
                             f"{node.id}:{port} {str(row)[:150]}: {each}"
@@ -206,9 +202,7 @@ class WebCluster(Cluster):
             client = self.credentials["client"] | {"Content-Type": "application/json"}
             page.open(ORIGIN).until(f"origin == '{ORIGIN}'")
             for node in self.all_nodes:
-                assert fetch(node, "/items/7").startswith(
-                    "401" if self.only_forwards(node) else '200 true {"text":"get 7"}'
-                )
+                assert fetch(node, "/items/7").startswith('200 true {"text":"get 7"}')
                 assert (
                     fetch(node, "/items/7", method="PUT", headers=client, body=ITEM)
                     == '200 true {"text":"update 1"}'

@@ -1,0 +1,108 @@
+"""Further steps for `standalone_cluster.py`: the upgrade of a cluster of 0.14.0 that has forwarding workers."""
+
+from __future__ import annotations
+
+import itertools
+import shutil
+import sys
+import threading
+import time
+from pathlib import Path
+
+from local_cluster import API, FOREVER, Cluster, Node, log, main
+from probe_slice import DEMO, DEMO_JAR, change_version
+from real_cluster import CLI, try_cli
+from standalone_cluster import StandaloneCluster
+
+COMMIT_SECONDS = 15
+"""Time for a write to reach a quorum. Aether repeats a lost one only after 30 s."""
+
+
+def count_members(node: Node) -> int:
+    _, status = node.get(f"{API}/status")
+    return status["cluster"]["nodeCount"] if status else 0
+
+
+class UpgradeCluster(StandaloneCluster):
+    def release_with(self, source: str) -> None:
+        """Deploy the demo with the CLI in a directory with another release."""
+        files = change_version(shutil.copyfile(DEMO / DEMO_JAR, self.options.logs / DEMO_JAR), "1.1.0")
+        program = ["env", f"PYTHONPATH={source}", sys.executable, *CLI]
+        try_cli(
+            self.nodes[0], "app", "deploy", *files, "--timeout", "300", program=program
+        ).check_returncode()
+        self.application_path = "/hello/you"
+
+    def forwarding_worker(self) -> None:
+        """Add a worker of the first stack. It restarts whenever it has lost most core nodes."""
+        Cluster.create_worker(self).start()
+        self.wait_for_members(len(self.nodes) + len(self.workers))
+        self.expect_forwarding()
+
+    def expect_forwarding(self) -> None:
+        """Wait until every worker serves as a member. It may lack the link to one restarted core node."""
+
+        def forwards(worker: Node) -> bool:
+            return count_members(worker) > 1 and worker.serves(self.application_path)
+
+        self.wait_for("workers forward", lambda: all(map(forwards, self.workers)))
+
+    def wait_for_members(self, expected: int) -> None:
+        self.wait_for(f"{expected} members", lambda: set(map(count_members, self.nodes)) == {expected})
+
+    def keep_writing(self) -> None:
+        """From now on, send one write each second, without retries."""
+        self.commits: list[bool] = []
+
+        def write() -> None:
+            for number in itertools.count():
+                self.commits.append(self.commit(str(number)))
+                time.sleep(1)
+
+        threading.Thread(target=write, daemon=True).start()
+
+    def commit(self, value: str) -> bool:
+        """Whether a write to a core node in the load balancer reaches a quorum. A node may not confirm it even so."""
+        deadline = time.monotonic() + COMMIT_SECONDS
+        node = next((each for each in self.nodes if each.is_registered and each.serves("")), None)
+        if node:
+            node.write(value)
+        while node and time.monotonic() < deadline:
+            running = [each for each in self.nodes if each.address]
+            if list(self.pool.map(Node.read, running)).count(value) > len(self.nodes) // 2:
+                return True
+            time.sleep(0.2)
+        log(f"write {value} failed" if node else "no core node serves")
+        return False
+
+    def count_writes(self) -> None:
+        """No write may have failed."""
+        log(f"{self.commits.count(False)} of {len(self.commits)} writes failed")
+        assert set(self.commits) == {True}
+
+    def replace_workers(self, stack: str) -> None:
+        """As ECS does, start as many workers of a stack, and stop the old ones once the new ones get requests."""
+        self.options.stack = Path(stack)
+        old = list(self.workers)
+        new = [self.create_worker() for _ in old]
+        for worker in new:
+            worker.start()
+        self.clients.nodes = self.nodes + self.workers
+        self.wait_for(
+            "the new workers get requests", lambda: {each.address for each in new} <= self.clients.healthy
+        )
+        for worker in old:
+            worker.pause_seconds = FOREVER
+            worker.stopping.set()
+        self.wait_for("the old workers have stopped", lambda: not any(each.address for each in old))
+        self.workers = new
+        self.wait_for_members(len(self.nodes))
+        self.wait_until_healthy("the workers replaced", len(self.nodes))
+        self.wait_for_reports()
+        for worker in new:
+            assert worker.get(f"{API}/node/slices")[1] == {"slices": ["com.example:demo-hello:1.1.0"]}
+            assert worker.serves(self.application_path)
+
+
+if __name__ == "__main__":
+    main(UpgradeCluster)
