@@ -195,16 +195,8 @@ def test_a_lost_lock_is_not_written_again(cluster: Cluster, seconds: int, change
         before = dict(cluster.config)
         held.renew()
         with pytest.raises(lock.LockLostError):
-            held.drain_workers()
+            held.shorten()
         assert cluster.config == before
-
-
-def test_the_lock_drains_the_workers_only_on_request(cluster: Cluster) -> None:
-    with lock.ApplicationLock(cluster.connect()) as held:
-        [key] = cluster.config
-        assert cluster.config[key].startswith("hold ")
-        held.drain_workers()
-        assert cluster.config[key].startswith("drain ")
 
 
 def test_the_lock_states_its_lifetime_and_the_copy(cluster: Cluster) -> None:

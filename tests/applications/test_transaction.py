@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 from attrs import evolve
 from deployment_scenario import OTHER, SHOP, Scenario, build, deploy
-from faulty_aether import DETECTION_SECONDS, Behavior, Fault, FaultyCluster
+from faulty_aether import DETECTION_SECONDS, Fault, FaultyCluster
 
 from aether_infra.applications import responses
 from aether_infra.applications.declared_routes import DeclaredRoute
@@ -302,19 +302,3 @@ def test_a_deployment_runs_its_migrations_and_a_rollback_runs_none(scenario):
     assert scenario.run(UPDATE) == "done"
     assert scenario.run(lambda each: each.roll_back(SHOP)) == "done"
     assert scenario.cluster.migrations == 1
-
-
-@pytest.mark.parametrize(
-    "change",
-    [delete, deploy(f"{THIRD}:1.0.0", build(THIRD, "1.0.0", 1, Behavior.HANGS))],
-    ids=["deletion", "undo"],
-)
-def test_forwarding_workers_are_drained_before_a_stop(scenario, simulation, monkeypatch, change):
-    cluster = scenario.cluster
-    monkeypatch.setattr("aether_infra.cluster.membership.Membership.workers", 1)
-    cluster.config["aether-infra.node.node-4"] = "0 ok 2"
-    once(
-        simulation, lambda: any(each.is_stopping for each in cluster.instances.values()), simulation.kill_cli
-    )
-    assert scenario.run(change, timeout_seconds=10) == "killed"
-    assert [value.split()[0] for key, value in cluster.config.items() if ".lock." in key] == ["drain"]

@@ -6,7 +6,9 @@ import io
 import json
 import re
 import time
+import tomllib
 import zipfile
+from contextlib import nullcontext
 from pathlib import Path
 
 import application_api
@@ -15,9 +17,13 @@ from attrs import evolve
 from library_jars import read_files
 
 from aether_infra.applications import rollout, serving_copy, session
-from aether_infra.applications.bug_checks.routing_nodes import RoutingNodes, read_routing_nodes
-from aether_infra.applications.jars import MANIFEST, Blueprint
+from aether_infra.applications.bug_checks.routing_nodes import read_routing_nodes
+from aether_infra.applications.forwarding_workers import PROBLEM, UPGRADE_STEP
+from aether_infra.applications.jars import MANIFEST, RESOURCES, Blueprint
+from aether_infra.cli import app, app_backup
+from aether_infra.cli.connection import Connection
 from aether_infra.cli.main import run
+from aether_infra.clouds import load_config
 from aether_infra.cluster.releases import DEFAULT_RELEASE
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.management_api import ManagementApi
@@ -71,13 +77,14 @@ class Cluster(application_api.Cluster):
     def repair(self, *nodes):
         for node in nodes or application_api.NODES:
             report = f"{JOINED_AT} [web=applied carriers=ok][repairs=applied heap=1536]"
-            self.config[f"aether-infra.repairs.{node}"] = report
+            self.config[f"aether-infra.archives.{node}"] = report
 
     def app(self, *arguments):
         return run(["app", *arguments, "--url", self.url])
 
-    def deploy_jars(self, name, version, jars, *options, scripts=None):
+    def deploy_jars(self, name, version, jars, *options, scripts=None, resources=""):
         files = {f"schema/{path}.sql": text.encode() for path, text in (scripts or {}).items()}
+        files |= {RESOURCES: resources.encode()} if resources else {}
         blueprint = Blueprint(f"com.example:{name}:{version}", {}, files)
         Path("blueprint.jar").write_bytes(
             blueprint.with_slices({f"com.example:{each}:{version}": 3 for each in jars}).jar
@@ -86,7 +93,7 @@ class Cluster(application_api.Cluster):
             Path(f"{each}.jar").write_bytes(content)
         return self.app("deploy", "blueprint.jar", *(f"{each}.jar" for each in jars), *options)
 
-    def release(self, version, routes, *options, name="shop", scripts=None):
+    def release(self, version, routes, *options, name="shop", **files_of_blueprint):
         """Deploy one slice, whose routes are like `HANDLER METHOD TEMPLATE POLICY`."""
         descriptor = "".join(
             f"route.{number}.{key}={value}\n"
@@ -99,7 +106,7 @@ class Cluster(application_api.Cluster):
             "META-INF/services/org.pragmatica.aether.http.adapter.SliceRouterFactory": "web.Routes",
         }
         jar = zip_files({path: text.replace("role:", "role\\:").encode() for path, text in files.items()})
-        return self.deploy_jars(name, version, {f"{name}-web": jar}, *options, scripts=scripts)
+        return self.deploy_jars(name, version, {f"{name}-web": jar}, *options, **files_of_blueprint)
 
 
 @pytest.fixture
@@ -167,7 +174,7 @@ def test_a_core_node_that_is_down_counts_with_its_last_report(cluster, key, repo
 def test_the_last_report_of_a_returning_node_counts_only_while_it_starts(cluster, seconds, unrepaired):
     cluster.repair()
     cluster.joined_at = int(time.time() - seconds) * 1000
-    assert read_routing_nodes(ManagementApi.connect(cluster.url, "admin-key"), None).unrepaired == unrepaired
+    assert read_routing_nodes(ManagementApi.connect(cluster.url, "admin-key")).unrepaired == unrepaired
 
 
 def test_a_known_skipped_check_blocks_no_update_rollback_or_restore(cluster):
@@ -223,37 +230,101 @@ def test_routes_that_cannot_be_checked_are_no_evidence(cluster, capsys):
     )
 
 
-def test_a_forwarding_worker_may_demand_the_wrong_role(cluster, capsys):
+def test_repaired_nodes_get_no_route_wrong(cluster, capsys):
     cluster.repair()
-    assert (
-        cluster.release("1.0.0", ["all GET /items role:admin", "one GET /items/new public", CREATE, PURGE])
-        == 0
-    )
-    errors = capsys.readouterr().err
-    assert (
-        "on any forwarding worker:\n  GET /items/new: it may demand the role of GET /items\nTo fix" in errors
-    )
-    assert "surplus" not in errors
+    routes = ["all GET /items role:admin", "one GET /items/new public", CREATE, PURGE]
+    assert cluster.release("1.0.0", routes) == 0
+    assert not re.search("may go wrong|surplus", capsys.readouterr().err)
 
 
 @pytest.mark.parametrize(
-    ("outputs", "workers", "may_forward"),
-    [
-        ({"runtime": {"max_nodes": 3}}, (), False),
-        ({"runtime": {"max_nodes": 3}}, ("worker-1",), True),
-        ({"runtime": {"max_nodes": 4}}, (), True),
-        ({"runtime": {"max_nodes": 4, "worker_mode": "standalone"}}, (), False),
-        ({"min_nodes": 3}, (), True),
-    ],
+    "command",
+    ["deploy blueprint.jar shop-web.jar", "rollback shop", "delete shop --yes", "restore backup.tgz --yes"],
 )
-def test_whether_a_forwarding_worker_can_exist(cluster, outputs, workers, may_forward):
-    cluster.repair()
-    cluster.workers = workers
+def test_a_forwarding_worker_stops_a_change_until_it_is_gone(cluster, capsys, command):
+    for version in ("1.0.0", "1.1.0"):
+        assert cluster.release(version, [CREATE], "--stop-first") == 0
+    cluster.workers = ("worker-1",)
+    assert cluster.app("backup", "backup.tgz") == 0
+    before = (dict(cluster.config), dict(cluster.jars), dict(cluster.blueprints))
+    capsys.readouterr()
+    assert cluster.app(*command.split()) == 1
+    assert f"a change of the applications: worker-1\n{UPGRADE_STEP}" in capsys.readouterr().err
+    assert (cluster.config, cluster.jars, cluster.blueprints) == before
+    assert run(["status", "--url", cluster.url]) == 0
+    assert f"warning: worker-1: {PROBLEM}. {UPGRADE_STEP}" in capsys.readouterr().err
+
+    cluster.workers = ()  # The deployment has replaced it with a worker that no core node lists.
+    assert run(["status", "--url", cluster.url]) == 0
+    assert cluster.app(*command.split()) == 0
+    assert UPGRADE_STEP not in capsys.readouterr().err
+
+
+def test_a_retired_core_node_is_not_a_forwarding_worker(cluster):
+    cluster.workers = ("node-4", "aether-node-5")
+    assert cluster.release("1.0.0", [CREATE]) == 0
+
+
+ENDPOINTS = '[database]\nhost = "d"\n[endpoints.payments]\nhost = "p"\n[endpoints.mail]\nport = 25\n'
+LACKED = "has [endpoints.payments], [endpoints.mail] in its resources.toml, which workers do not get"
+
+
+def use_state(cluster, monkeypatch, *, has_workers):
+    """Let the commands know the cluster's Terraform state, as they do without `--url`."""
     deployed = DeployedCluster(
         name="shop", cloud="aws", compute="ec2", release=DEFAULT_RELEASE, core_nodes=3, management_port=8080
     )
-    api = ManagementApi.connect(cluster.url, "admin-key")
-    assert read_routing_nodes(api, evolve(deployed, outputs=outputs)) == RoutingNodes([], may_forward)
+    deployed = evolve(deployed, outputs={"runtime": {"worker_mode": "standalone"} if has_workers else {}})
+    connection = Connection(ManagementApi.connect(cluster.url, "admin-key"), deployed)
+    for module in (app, app_backup):
+        monkeypatch.setattr(module, "connect", lambda *_, **__: nullcontext(connection))
+
+
+@pytest.mark.parametrize(
+    "text",
+    [ENDPOINTS, 'endpoints.payments.host = "p"\nendpoints.mail.port = 25', f"{ENDPOINTS}port = 26\n"],
+    ids=["tables", "dotted keys", "invalid TOML"],
+)
+def test_endpoint_tables_are_rejected_until_they_move_to_the_nodes(cluster, monkeypatch, capsys, text):
+    use_state(cluster, monkeypatch, has_workers=True)
+    assert cluster.release("1.0.0", [CREATE], resources=text) == 2
+    errors = capsys.readouterr().err
+    assert f"blueprint.jar: {LACKED}" in errors
+    assert "move these tables to aether.toml" in errors
+    assert (cluster.jars, cluster.blueprints, cluster.config.get("aether-infra.desired")) == ({}, {}, None)
+
+    Path("aether.toml").write_text(
+        '[cloud]\nworker_mode = "standalone"\n[cloud.aws]\nregion = "us-west-2"\n'
+        '[endpoints.payments]\nhost = "p"\n',
+        "utf-8",
+    )
+    config = load_config(Path("aether.toml"))
+    settings = config.aether_cluster(config.section("aws")).environment("peers", "worker-1")["NODE_SETTINGS"]
+    assert tomllib.loads(settings)["endpoints"] == {"payments": {"host": "p"}}
+    assert (
+        cluster.release("1.0.0", [CREATE], resources='[database]\nhost = "d"\n# [endpoints.payments]\n') == 0
+    )
+
+
+def test_with_a_url_endpoint_tables_are_rejected_once_a_worker_has_reported(cluster, capsys):
+    assert cluster.release("1.0.0", [CREATE], resources=ENDPOINTS) == 0
+    assert f"warning: blueprint.jar {LACKED}. If the cluster can have workers" in capsys.readouterr().err
+    cluster.config["aether-infra.worker.w"] = "10.0.0.7 serving 0;;;"
+    assert cluster.release("1.1.0", [CREATE], resources=ENDPOINTS) == 2
+
+
+def test_endpoint_tables_need_no_change_without_workers_and_never_block_a_recovery(
+    cluster, monkeypatch, capsys
+):
+    use_state(cluster, monkeypatch, has_workers=False)
+    assert cluster.release("1.0.0", [CREATE], resources=ENDPOINTS) == 0
+    assert cluster.app("backup", "backup.tgz") == 0
+    assert cluster.release("1.1.0", [CREATE], "--stop-first") == 0
+    assert "endpoints" not in capsys.readouterr().err
+    use_state(cluster, monkeypatch, has_workers=True)
+    for command in ("rollback shop", "restore backup.tgz --yes"):
+        assert cluster.app(*command.split(), "--stop-first") == 0
+        assert f"warning: com.example:shop:1.0.0: {LACKED}" in capsys.readouterr().err
 
 
 MIXED = [

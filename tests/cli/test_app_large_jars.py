@@ -40,7 +40,7 @@ class Cluster(application_api.Cluster):
 
     def repair(self, *nodes, heap_mib=1536):
         for node in nodes or application_api.NODES:
-            self.config[f"aether-infra.jvm.{node}"] = f"{JOINED_AT} [repairs=applied heap={heap_mib}]"
+            self.config[f"aether-infra.archives.{node}"] = f"{JOINED_AT} [repairs=applied heap={heap_mib}]"
 
     def app(self, *arguments):
         return run(["app", *arguments, "--url", self.url])
@@ -106,7 +106,7 @@ def test_the_limit_applies_to_the_users_file_also_in_a_rollback(cluster, capsys)
     stored = cluster.running
     assert len(stored) > 33 * MIB
     assert cluster.release("2.0.0", 1) == 0
-    del cluster.config["aether-infra.jvm.node-3"]  # The new version may have crashed it.
+    del cluster.config["aether-infra.archives.node-3"]  # The new version may have crashed it.
     assert cluster.app("rollback", "shop") == 0
     assert cluster.running == stored
 
@@ -155,7 +155,7 @@ def test_a_stored_jar_is_unchanged_in_either_layout(cluster, capsys, is_repacked
     assert cluster.release("1.0.0", 1) == 0
     cluster.repair()
     assert cluster.release("1.0.0", 1, year=2030) == 0
-    del cluster.config["aether-infra.jvm.node-1"]
+    del cluster.config["aether-infra.archives.node-1"]
     assert cluster.release("1.0.0", 1, year=2031) == 0
     assert capsys.readouterr().err.count("is unchanged") == 2
 

@@ -11,11 +11,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
-from attrs import evolve
 from servers import reserve_port, run_server
 
 from aether_infra.cli.main import run
-from aether_infra.cluster.dialects import ALPHA
 from aether_infra.operations.health import check_cluster
 from aether_infra.remote.management_api import ApiError, ManagementApi
 
@@ -73,9 +71,9 @@ def test_nodes_beyond_the_cluster_size_are_not_a_problem(
         "/api/status": {"nodeId": "n1", "cluster": {"leaderId": "n1", "nodes": nodes}},
         "/api/cluster/topology": {"coreNodes": listed, "clusterSize": 3},
     }
-    dialect = evolve(ALPHA, routes=evolve(ALPHA.routes, blueprints=""))
+    monkeypatch.setattr("aether_infra.operations.health._check_state", lambda *call, **_: call[-1])
     monkeypatch.setattr(ManagementApi, "fetch", lambda _, path: responses[path])
-    health = check_cluster(ManagementApi("", "", dialect=dialect))
+    health = check_cluster(ManagementApi("", ""))
     assert (health.problems, health.summary) == (
         [],
         f"{running} core nodes, 0 workers, leader n1.{end}",

@@ -68,7 +68,6 @@ def create_demo_cluster(
     core_nodes: int = 3,
     min_nodes: int = 3,
     max_nodes: int = 8,
-    workers_run_slices: bool = True,
     journal: Path | str = ":memory:",
     scaling: dict[str, Any] | None = None,
     cloud: DemoCloud | None = None,
@@ -90,7 +89,6 @@ def create_demo_cluster(
         "core_nodes": core_nodes,
         "min_nodes": min_nodes,
         "max_nodes": max_nodes,
-        "workers_run_slices": workers_run_slices,
         "scaling": scaling,
     }
     manager = create_manager(

@@ -36,13 +36,13 @@ class CurrentNodes(httpx.AsyncBaseTransport):
             for node, id_ in zip(self.cloud.list_nodes(), ids, strict=False)
         }
         for api in self.apis.values():
-            api.alive = list(ids)
+            api.alive = list(ids[:3])
         self.april = False
         self.overrides: dict[str, int] = {}
         """Status to respond with, by the end of the URL."""
 
     async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
-        if self.april:
+        if self.april or request.url.port == self.cloud.cluster.ports.health:
             return await DemoAether(self.cloud).handle_async_request(request)
         if request.url.host not in self.apis:
             raise httpx.ConnectError("refused", request=request)
@@ -59,7 +59,6 @@ class CurrentNodes(httpx.AsyncBaseTransport):
     def create_manager(self) -> RuntimeManager:
         """Create a manager that is configured for the April release."""
         runtime = {"provider": "demo", "region": "", "cluster_name": "orders", **SIZE}
-        runtime["workers_run_slices"] = True
         runtime["scaling"] = {"interval_seconds": 60}
         return create_manager(runtime, self.cloud, ":memory:", api_key=API_KEY, transport=self)
 
@@ -93,7 +92,7 @@ def test_cluster_that_has_not_formed_is_live_without_a_quorum() -> None:
 @pytest.mark.parametrize("prefix", ["/api/v1", "/api"], ids=["rc4", "rc1"])
 def test_probed_dialect_overrides_the_configured_release(prefix: str) -> None:
     health = run(lambda: read_default_health(prefix))
-    assert (health.serving, health.leader) == ({*NAMES, "worker-1"}, "node-1")
+    assert (health.serving, health.leader) == ({*NAMES}, "node-1")
     assert health.cpu.keys() == health.serving
 
 
@@ -148,7 +147,7 @@ def test_core_node_is_only_deregistered_where_a_drain_would_stop_it() -> None:
         ("/api/v1", "/health/ready", "API of node-1, node-2, node-3 is not recognized"),
         ("/api/v1", "/nodes/status/node-2", "API of node-2 is not recognized"),
         ("/api/v1", "/health/live", "keeps 1 worker"),
-        ("/api/v1", "/metrics", "load is unknown"),
+        ("/api/v1", "/metrics", "keeps 1 worker"),
         ("/api/v1", "/nodes/lifecycle", "keeps 1 worker"),
     ],
 )
@@ -167,12 +166,12 @@ def test_no_node_is_replaced_because_a_route_is_missing(prefix: str, missing: st
 
 
 @pytest.mark.further
-def test_worker_without_a_health_check_is_replaced_if_it_is_not_a_member() -> None:
+def test_worker_without_a_health_check_is_replaced_if_its_supervisor_is_silent() -> None:
     async def scenario() -> None:
         nodes = CurrentNodes()
         nodes.overrides["/health/live"] = 404
-        for api in nodes.apis.values():
-            api.alive = NAMES
+        *_, worker = nodes.cloud.instances.values()
+        worker.dies_at = worker.starts_at  # Only its management API still responds.
         async with nodes.create_manager() as manager:
             await asyncio.sleep(400)
             first = manager.journal.latest()[-1]

@@ -14,16 +14,15 @@ from hypothesis import strategies as st
 from virtual_time import run
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.releases import DEFAULT_RELEASE
 from aether_infra.manager.aether import Health
 from aether_infra.manager.cloud import Node
 from aether_infra.manager.controller import ClusterSnapshot, Scaling, decide
+from aether_infra.manager.health_port import SupervisorState
 from aether_infra.manager.journal import Operation, Scale
-from aether_infra.manager.load import sum_member_load
+from aether_infra.manager.load import Load
 from aether_infra.manager.observer import Observation
 
-OWN_BUILD = evolve(DEFAULT_RELEASE, workers_run_slices=True)
-CLUSTER = AetherCluster(name="orders", core_nodes=3, min_nodes=4, max_nodes=10, release=OWN_BUILD)
+CLUSTER = AetherCluster(name="orders", core_nodes=3, min_nodes=4, max_nodes=10)
 CORE = [Node(id=f"c{n}", node_id=f"node-{n}", role="core", state="running") for n in (1, 2, 3)]
 
 
@@ -40,9 +39,10 @@ def snapshot(
     nodes = (*CORE, *workers)
     live = frozenset(node.node_id for node in nodes[: len(nodes) - unreachable])
     ready = frozenset(node.node_id for node in CORE) & live
-    health = Health(ready=ready, live=live, listed=live, leader="node-1", cpu=dict.fromkeys(live, cpu))
+    supervisors = dict.fromkeys(live, SupervisorState(is_serving=True, cpu=cpu))
+    health = Health(ready=ready, live=live, listed=ready, leader="node-1", supervisors=supervisors)
     scale = Scale(workers=len(workers) if desired is None else desired)
-    load = sum_member_load(health, len(CORE))
+    load = Load(average=cpu, lower_bound=cpu * len(live), upper_bound=cpu * len(live), core_nodes=len(CORE))
     return ClusterSnapshot(
         **{"observation": Observation(nodes=nodes, health=health), "scale": scale, "load": load} | values
     )
@@ -164,9 +164,9 @@ def test_incomplete_listings_do_not_replace_workers() -> None:
 
 
 @pytest.mark.parametrize("scaling", [{}, None], ids=["scaling", "requests only"])
-def test_busy_core_nodes_get_advice_instead_of_forwarding_workers(scaling: dict[str, Any] | None) -> None:
+def test_busy_core_nodes_get_advice_if_the_cluster_has_no_workers(scaling: dict[str, Any] | None) -> None:
     async def scenario() -> None:
-        cluster = create_demo_cluster(scaling=scaling, workers_run_slices=False)
+        cluster = create_demo_cluster(scaling=scaling, max_nodes=3)
         async with cluster.manager as manager:
             await asyncio.sleep(30)
             assert "saturated" not in manager.controller.reason
@@ -176,9 +176,3 @@ def test_busy_core_nodes_get_advice_instead_of_forwarding_workers(scaling: dict[
             assert not cluster.workers
 
     run(scenario)
-
-
-@pytest.mark.parametrize(("workers", "desired"), [(0, 1), (1, 1), (3, 2)])
-def test_forwarding_workers_approach_the_minimum_on_a_busy_host(workers: int, desired: int) -> None:
-    now = snapshot(*map(worker, range(workers)), cpu=1.0, surplus_seconds=900.0)
-    assert decide(evolve(CLUSTER, release=DEFAULT_RELEASE), Scaling(), now).scale.workers == desired

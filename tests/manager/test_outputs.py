@@ -12,8 +12,10 @@ from unittest.mock import Mock
 import pytest
 
 from aether_infra.cli import serve
+from aether_infra.cluster.releases import DEFAULT_RELEASE
 from aether_infra.errors import MissingExtraError
 from aether_infra.manager.cloud import read_settings
+from aether_infra.manager.controller import Scaling
 from aether_infra.manager.manager import create_manager
 
 ROOT = Path(__file__).parents[2]
@@ -39,20 +41,17 @@ def start(name: str, runtime: dict[str, Any]) -> None:
 
 @pytest.mark.further
 @pytest.mark.parametrize("name", CONFIGS)
-def test_output_is_compatible_with_current_and_older_managers(name: str, synthesize: Any) -> None:
-    # Older managers must not scale standalone workers: see `compat/older_managers.py`.
-    text = (ROOT / CONFIGS[name][0]).read_text("utf-8").replace('"standalone"', '"forwarding"')
-    stacks = synthesize(text).values()
+def test_output_is_compatible_with_deployed_managers(name: str, synthesize: Any) -> None:
+    stacks = synthesize(ROOT / CONFIGS[name][0]).values()
     [runtime] = [
         stack["output"]["runtime"]["value"] for stack in stacks if "runtime" in stack.get("output", {})
     ]
     assert runtime["scaling"]
+    # Without this key, a manager of 0.14.0 would wait for the core nodes to list its workers.
+    assert runtime["worker_mode"] == "standalone"
     start(name, runtime)
     earlier = EARLIER[name]
     assert {key: type(runtime.get(key)) for key in earlier} == {key: type(earlier[key]) for key in earlier}
-    # That manager exits if these tables have unknown keys.
-    for key in ("ports", "scaling"):
-        assert runtime[key].keys() <= earlier[key].keys()
 
 
 def test_both_stacks_of_a_managed_kubernetes_cluster_name_the_namespace(synthesize: Any) -> None:
@@ -67,6 +66,22 @@ def test_manager_accepts_older_and_newer_outputs(name: str) -> None:
     start(name, earlier)
     later = {key: {**earlier[key], "future": 1} for key in ("ports", "scaling")}
     start(name, {**earlier, **later, "future": 1, "release": "2.0"})
+
+
+def test_manager_reads_the_output_of_0_14(caplog: pytest.LogCaptureFixture) -> None:
+    runtime = {key: value for key, value in EARLIER["fargate"].items() if key != "scaling"}
+    runtime |= {"release": "1.0-rc1-candidate", "workers_run_slices": False, "worker_mode": "standalone"}
+    manager = create_manager(runtime | {"standalone_scaling": {"cpu_target": 0.7}}, Mock(), ":memory:")
+    manager.journal.close()
+    assert (manager.cluster.release, caplog.text) == (DEFAULT_RELEASE, "")
+    assert manager.controller._scaling == Scaling(cpu_target=0.7)  # noqa: SLF001 - no route shows the policy
+
+
+def test_manager_names_the_step_for_a_cluster_of_aether_0_8() -> None:
+    with pytest.raises(
+        ValueError, match=r"selects Aether 0\.8, .* destroy the cluster with Aether Infra 0\.14\.0"
+    ):
+        create_manager(EARLIER["fargate"] | {"release": "0.8"}, Mock(), ":memory:")
 
 
 def test_managing_pods_without_the_kubernetes_client_names_its_extra(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -8,7 +8,6 @@ import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
 import httpx
@@ -226,7 +225,8 @@ def test_node_list_describes_a_worker(
     fields: dict[str, object], end: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     node = {"id": "i-1", "node_id": "w", "role": "worker", "status": "serving", "leader": False, "cpu": 0.5}
-    node |= dict.fromkeys(("zone", "machine_type", "address"), "") | fields
+    node |= dict.fromkeys(("zone", "machine_type", "address", "reason"), "")
+    node |= {"standalone": False, "cpu_is_host_load": False} | fields
     monkeypatch.setattr("aether_infra.cli.node._connect", lambda: Mock(fetch=lambda _: {"nodes": [node]}))
     assert " ".join(CliRunner().invoke(command, ["list"]).stdout.split()).endswith(end)
 
@@ -313,14 +313,3 @@ def test_metrics_contain_no_request_data(server: Server) -> None:
 def test_invalid_keys_are_rejected(text: str) -> None:
     with pytest.raises(ApiKeyError, match="AETHER_API_KEYS"):
         ApiKeys(text)
-
-
-@pytest.mark.further
-def test_cli_does_not_ask_an_older_manager_to_terminate_a_core_vm(monkeypatch: pytest.MonkeyPatch) -> None:
-    node = {"node_id": "node-1", "role": "core", "machine_type": "s-4vcpu-8gb"}
-    responses = {"/cluster": {"place": "digitalocean fra1"}, "/nodes/node-1": node}
-    monkeypatch.setattr(
-        "aether_infra.cli.node._connect", lambda: SimpleNamespace(fetch=responses.__getitem__)
-    )
-    result = CliRunner().invoke(command, ["terminate", "node-1", "--core"])
-    assert "nothing would replace" in str(result.exception)

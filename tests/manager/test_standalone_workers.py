@@ -12,6 +12,8 @@ from virtual_time import run
 
 from aether_infra.cluster.api_keys import Permission
 from aether_infra.manager.api import Caller, get_node
+from aether_infra.manager.api import describe as describe_cluster
+from aether_infra.manager.cloud import NodeSpec
 from aether_infra.manager.demo import APPLICATION, Instance
 
 FAILED = "failed 0;;;it cannot start org.example:demo"
@@ -183,32 +185,71 @@ def test_a_failed_worker_is_replaced_but_its_successors_only_slowly() -> None:
     run(scenario)
 
 
-@pytest.mark.further
-@pytest.mark.parametrize(
-    ("old", "new", "closed"),
-    [
-        ("forwarding", "standalone", set()),
-        ("standalone", "forwarding", set()),
-        ("standalone", "forwarding", {"*"}),
-    ],
-    ids=["on", "off", "off and the health port is closed"],
-)
-def test_changing_the_mode_replaces_each_worker_once_and_one_at_a_time(
-    old: Any, new: Any, closed: set[str]
-) -> None:
+def create_upgraded_cluster(**scaling: float) -> StandaloneCluster:
+    cluster = create_standalone_cluster(min_nodes=6, **scaling)
+    for name in "abc":
+        cluster.cloud.add_forwarding_worker(f"worker-{name}")
+    return cluster
+
+
+def count_serving(cluster: StandaloneCluster) -> int:
+    return sum(each.registered and each.dies_at == inf for each in cluster.workers)
+
+
+def test_forwarding_workers_are_replaced_once_and_one_at_a_time() -> None:
     async def scenario() -> None:
-        before = create_standalone_cluster(min_nodes=6, mode=old)
-        async with before.manager:
-            await asyncio.sleep(60)
-        before.cloud.boot_seconds = 80  # The last worker waits for longer than an unhealthy one may.
-        cluster = create_standalone_cluster(min_nodes=6, mode=new, cloud=before.cloud)
-        cluster.aether.closed = closed
+        cluster = create_upgraded_cluster()
+        core = [each for each in cluster.cloud.instances.values() if each.role == "core"]
+        cluster.cloud.boot_seconds = 80  # The last worker waits for longer than an unhealthy one may.
         async with cluster.manager:
-            for _ in range(130):
+            for _ in range(160):
                 await asyncio.sleep(5)
-                assert sum(each.registered and each.dies_at == inf for each in cluster.workers) >= 2
-        assert [each.standalone for each in cluster.workers] == [new == "standalone"] * 3
-        assert cluster.created == 6
+                assert count_serving(cluster) >= 2
+                assert all((each.dies_at, each.lifecycle) == (inf, "ON_DUTY") for each in core)
+            assert [await describe(cluster, each, "standalone") for each in cluster.workers] == [[True]] * 3
+        assert (cluster.created, count_serving(cluster)) == (6, 3)
+
+    run(scenario)
+
+
+def test_forwarding_workers_stay_while_the_core_nodes_have_no_quorum() -> None:
+    async def scenario() -> None:
+        cluster = create_upgraded_cluster()
+        for name in ("node-2", "node-3"):
+            cluster.core(name).starts_at = cluster.core(name).joins_at = cluster.cloud.clock() + 400
+        async with cluster.manager:
+            await asyncio.sleep(390)
+            assert (cluster.created, count_serving(cluster)) == (3, 3)
+            await asyncio.sleep(400)
+        assert cluster.cloud.forwarding.isdisjoint(each.node_id for each in cluster.workers)
+
+    run(scenario)
+
+
+def test_a_forwarding_worker_that_cannot_be_observed_does_not_block_the_upgrade() -> None:
+    async def scenario() -> None:
+        cluster = create_upgraded_cluster()
+        *_, cut_off_worker = cluster.workers
+        cut_off_worker.partitioned = True
+        cluster.aether.closed.add(cut_off_worker.address)
+        async with cluster.manager:
+            await asyncio.sleep(500)
+        assert cluster.cloud.forwarding.isdisjoint(each.node_id for each in cluster.workers)
+        assert (cluster.created, count_serving(cluster)) == (6, 3)
+
+    run(scenario)
+
+
+def test_the_last_workers_leave_when_max_nodes_allows_none() -> None:
+    async def scenario() -> None:
+        cluster = create_standalone_cluster(max_nodes=3)
+        cluster.cloud.create_node(NodeSpec(node_id="worker-a"))
+        cluster.aether.closed.add("*")
+        async with cluster.manager as manager:
+            await asyncio.sleep(200)
+            assert manager.controller.reason.startswith("All of max_nodes are core nodes, so")
+            found = await describe_cluster(manager, Caller("test", Permission.VIEWER))
+        assert (cluster.created, cluster.workers, found["worker_mode"]) == (1, [], "standalone")
 
     run(scenario)
 
@@ -225,12 +266,11 @@ def test_saturation_advice_names_max_nodes() -> None:
 
 def test_the_load_of_a_forwarding_worker_is_marked_as_its_hosts() -> None:
     async def scenario() -> None:
-        cluster = create_standalone_cluster(min_nodes=4, mode="forwarding")
+        cluster = create_upgraded_cluster()
+        *_, last = cluster.workers
         async with cluster.manager:
-            await asyncio.sleep(60)
-            assert await describe(cluster, cluster.workers[0], "standalone", "cpu_is_host_load") == [
-                False,
-                True,
-            ]
+            fields = "status", "standalone", "cpu_is_host_load"
+            await asyncio.sleep(5)
+            assert await describe(cluster, last, *fields) == ["serving", False, True]
 
     run(scenario)

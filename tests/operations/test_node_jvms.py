@@ -36,7 +36,7 @@ def lifecycles(deployed: Deployment, monkeypatch: pytest.MonkeyPatch) -> list[ob
     monkeypatch.setattr(
         Servers, "answer", lambda *call: states if call[2] == "/api/nodes/lifecycle" else answer(*call)
     )
-    deployed.servers.config |= {f"aether-infra.jvm.{id_}": f"7 {APPLIED}" for id_ in members}
+    deployed.servers.config |= {f"aether-infra.archives.{id_}": f"7 {APPLIED}" for id_ in members}
     return states
 
 
@@ -49,11 +49,11 @@ def read(deployed: Deployment, *expected_workers: str) -> NodeJvms:
     ("key", "value", "lacking", "heap_mib"),
     [
         pytest.param("worker.w", WORKER + APPLIED, [], 1536, id="all have them"),
-        pytest.param("jvm.gone", f"7 {FAILED}", [], 1536, id="a former member"),
-        pytest.param("jvm.node-2", f"7 {FAILED}", ["node-2"], 512, id="they have failed"),
-        pytest.param("jvm.node-2", f"6 {APPLIED}", ["node-2"], 0, id="an earlier process"),
-        pytest.param("jvm.node-2", "7 applied", ["node-2"], 0, id="malformed"),
-        pytest.param("worker.w", WORKER, ["w"], 0, id="a worker of 0.11.0"),
+        pytest.param("archives.gone", f"7 {FAILED}", [], 1536, id="a former member"),
+        pytest.param("archives.node-2", f"7 {FAILED}", ["node-2"], 512, id="they have failed"),
+        pytest.param("archives.node-2", f"6 {APPLIED}", ["node-2"], 0, id="an earlier process"),
+        pytest.param("archives.node-2", "7 applied", ["node-2"], 0, id="malformed"),
+        pytest.param("worker.w", WORKER, ["w"], 0, id="a worker without a report"),
     ],
 )
 def test_unknown_means_no(
@@ -70,20 +70,19 @@ def test_unknown_means_no(
 
 def report_web_repairs(deployed: Deployment) -> None:
     members = read(deployed).by_node
-    deployed.servers.config |= {f"aether-infra.repairs.{id_}": f"7 {WEB}{APPLIED}" for id_ in members}
+    deployed.servers.config |= {f"aether-infra.archives.{id_}": f"7 {WEB}{APPLIED}" for id_ in members}
 
 
 @pytest.mark.parametrize(
     ("key", "value", "lacking"),
     [
         pytest.param("worker.w", WORKER + WEB + APPLIED, [], id="all have them"),
-        pytest.param("worker.w", WORKER + APPLIED, ["w"], id="a worker of 0.12.0"),
-        pytest.param("repairs.node-2", f"7 [web=failed carriers=ok]{APPLIED}", ["node-2"], id="failed"),
-        pytest.param("repairs.node-2", f"7 [web=absent carriers=ok]{APPLIED}", ["node-2"], id="left out"),
-        pytest.param("repairs.node-2", f"6 {WEB}{APPLIED}", ["node-2"], id="reverted to 0.12.0"),
+        pytest.param("worker.w", WORKER + APPLIED, ["w"], id="a worker without them"),
+        pytest.param("archives.node-2", f"7 [web=failed carriers=ok]{APPLIED}", ["node-2"], id="failed"),
+        pytest.param("archives.node-2", f"7 [web=absent carriers=ok]{APPLIED}", ["node-2"], id="left out"),
     ],
 )
-def test_only_a_current_report_shows_the_web_repairs(
+def test_the_report_shows_the_web_repairs(
     deployed: Deployment, key: str, value: str, lacking: list[str]
 ) -> None:
     report_web_repairs(deployed)
@@ -94,7 +93,6 @@ def test_only_a_current_report_shows_the_web_repairs(
 
 
 def report_service_repairs(deployed: Deployment) -> None:
-    report_web_repairs(deployed)
     members = read(deployed).by_node
     deployed.servers.config |= {
         f"aether-infra.archives.{id_}": f"7 {SERVICE}{WEB}{APPLIED}" for id_ in members
@@ -105,13 +103,12 @@ def report_service_repairs(deployed: Deployment) -> None:
     ("key", "value", "lacking"),
     [
         pytest.param("worker.w", WORKER + SERVICE + WEB + APPLIED, [], id="all have them"),
-        pytest.param("worker.w", WORKER + WEB + APPLIED, ["w"], id="a worker of 0.13.0"),
+        pytest.param("worker.w", WORKER + WEB + APPLIED, ["w"], id="a worker without them"),
         pytest.param("archives.node-2", f"7 [service=failed]{WEB}{APPLIED}", ["node-2"], id="failed"),
         pytest.param("archives.node-2", f"7 [service=absent]{WEB}{APPLIED}", ["node-2"], id="left out"),
-        pytest.param("archives.node-2", f"6 {SERVICE}{WEB}{APPLIED}", ["node-2"], id="reverted to 0.13.0"),
     ],
 )
-def test_only_a_current_report_shows_the_service_repairs(
+def test_the_report_shows_the_service_repairs(
     deployed: Deployment, key: str, value: str, lacking: list[str]
 ) -> None:
     report_service_repairs(deployed)
@@ -122,14 +119,11 @@ def test_only_a_current_report_shows_the_service_repairs(
     assert not jvms.without_web_repairs
 
 
-@pytest.mark.parametrize(("time", "service"), [(7, Repairs.APPLIED), (6, Repairs.UNKNOWN)])
-def test_the_last_report_is_that_of_the_last_process(
-    deployed: Deployment, time: int, service: Repairs
-) -> None:
-    report_web_repairs(deployed)
-    deployed.servers.config["aether-infra.archives.node-2"] = f"{time} {SERVICE}{WEB}{APPLIED}"
+def test_the_last_report_outlives_its_process(deployed: Deployment) -> None:
+    deployed.servers.config["aether-infra.archives.node-2"] = f"6 {SERVICE}{WEB}{APPLIED}"
     report = find_last_report(SharedState.read(ManagementApi(deployed.url, "admin-key")), "node-2")
-    assert (report.web, report.service) == (Repairs.APPLIED, service)
+    assert (report.web, report.service) == (Repairs.APPLIED, Repairs.APPLIED)
+    assert read(deployed).without_service_repairs.count("node-2") == 1
 
 
 def test_a_worker_without_a_report_lacks_them(deployed: Deployment) -> None:
@@ -143,7 +137,7 @@ def test_no_report_counts_if_its_age_cannot_be_read(deployed: Deployment, lifecy
 
 def test_status_warns_of_failed_repairs(deployed: Deployment, capsys: pytest.CaptureFixture[str]) -> None:
     deployed.servers.config |= {
-        "aether-infra.jvm.node-2": f"7 {FAILED}",
+        "aether-infra.archives.node-2": f"7 {FAILED}",
         "aether-infra.worker.w": WORKER + FAILED,
     }
     assert run(["status", "--url", deployed.url]) == 0
@@ -157,16 +151,10 @@ def test_status_warns_of_failed_repairs(deployed: Deployment, capsys: pytest.Cap
         pytest.param({"worker.w": "10.0.0.9 starting 0;;;"}, "", id="a worker starts"),
         pytest.param({"worker.w": WORKER}, "w: no repairs are reported, so role", id="off, or on a Droplet"),
         pytest.param(
-            {"archives.node-2": "", "repairs.node-2": "", "jvm.node-2": ""},
+            {"archives.node-2": ""},
             "node-2: no repairs are reported",
             id="a silent member",
         ),
-        pytest.param(
-            {"archives.node-2": "", "repairs.node-2": ""},
-            "node-2: the web repairs are missing, so role",
-            id="0.12.0",
-        ),
-        pytest.param({"archives.node-2": ""}, "node-2: the service repairs are missing, so", id="0.13.0"),
         pytest.param(
             {"worker.w": f"{WORKER}[service=absent]{WEB}{APPLIED}"},
             "w: the service repairs are missing",

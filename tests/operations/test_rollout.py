@@ -39,10 +39,11 @@ class Model:
         self.cluster = DeployedCluster(
             name="shop",
             cloud="aws",
-            compute="fargate",
+            compute="ec2",
             release=DEFAULT_RELEASE,
             core_nodes=3,
             management_port=8080,
+            outputs={"worker_mode": "standalone"},
         )
         self.store = generated_values(operator_key="admin", service_key="service", cluster_key="x") | {
             CLIENT_KEY: "client"
@@ -154,11 +155,7 @@ class Model:
             return {f"aether-infra.worker.{name}": "- serving 0;;;" for name in serving}
         if path != self.dialect.routes.status:
             raise ApiError(f"{path} not found", 404)
-        nodes = [
-            {"id": name} for name in self.running if name not in self.down and not self.booting.get(name)
-        ]
-        if self.cluster.has_standalone_workers:
-            nodes = [node for node in nodes if node["id"] in CORE]
+        nodes = [{"id": name} for name in CORE if name not in self.down and not self.booting.get(name)]
         self.booting = {name: left - 1 for name, left in self.booting.items() if left}
         return {"nodeId": "node-1", "cluster": {"leaderId": "node-1", "nodes": nodes}}
 
@@ -364,7 +361,8 @@ def test_an_interrupted_restart_releases_the_lock_and_says_how_to_continue(
 
 def test_retiring_revokes_the_key_that_aether_prints_into_its_log(monkeypatch: pytest.MonkeyPatch) -> None:
     model, node = Model(), current_aether.Api("node-1", CORE, {"admin": "ADMIN"})
-    model.cluster = evolve(model.cluster, release=RELEASES[-1])
+    model.cluster = evolve(model.cluster, release=RELEASES[-1], outputs={})
+    del model.running["worker-1"]
 
     def status() -> int:
         return node.handle("GET", RC4.routes.status, current_aether.BOOTSTRAP_KEY, b"")[0]
@@ -396,9 +394,8 @@ def test_keys_that_the_nodes_did_not_load_are_not_published(model: Model) -> Non
     assert model.store[CLIENT_KEY] == "client"
 
 
-@pytest.mark.parametrize("change", [{"secrets": {API_KEYS: "mine"}}, {"release": RELEASES[0]}])
-def test_only_generated_keys_are_rotated(change: dict[str, Any], model: Model) -> None:
-    model.cluster, before = evolve(model.cluster, **change), dict(model.store)
+def test_only_generated_keys_are_rotated(model: Model) -> None:
+    model.cluster, before = evolve(model.cluster, secrets={API_KEYS: "mine"}), dict(model.store)
     assert run(["key", "rotate"]) == 1
     assert (model.store, model.restarts) == (before, [])
 
@@ -462,7 +459,6 @@ def test_the_remedy_for_a_missing_route_restarts_without_it(
 @pytest.fixture
 def standalone(model: Model) -> Model:
     """A cluster with two standalone workers, on VMs that do not reveal whether their nodes serve."""
-    model.cluster = evolve(model.cluster, compute="ec2", outputs={"worker_mode": "standalone"})
     model.running["worker-2"] = dict(model.store)
     return model
 

@@ -29,26 +29,23 @@ class Node(application_api.Cluster):
     """A core node with its own view. Source: `StatusRoutes.java` of Aether 1.0.0-alpha."""
 
     name: str
-    roles: dict[str, str]
-    """The role of each node that is connected."""
+    connected: set[str]
 
     def answer(self, method: str, path: str, body: bytes) -> Any:
         match path:
             case "/api/status":
-                nodes = [{"id": name} for name in self.roles]
+                nodes = [{"id": name} for name in sorted(self.connected)]
                 return {"nodeId": self.name, "cluster": {"leaderId": self.leader, "nodes": nodes}}
             case "/api/cluster/topology":
                 return {"coreNodes": CORE, "clusterSize": len(CORE)}
-            case "/api/nodes":
-                return {"nodes": [{"nodeId": name, "role": role} for name, role in self.roles.items()]}
         return super().answer(method, path, body)
 
 
 @define
 class Platform:
-    """Five core nodes and a worker. A node that restarts follows node-1, which gives it its proper role."""
+    """Five core nodes and a worker. A node that restarts follows node-1."""
 
-    roles: dict[str, str] = field(factory=lambda: dict.fromkeys(CORE, "CORE") | {"worker-a": "WORKER"})
+    connected: set[str] = field(factory=lambda: {*CORE})
     nodes: dict[str, Node] = field(factory=dict)
     ports: dict[str, int] = field(factory=dict)
     restarts: list[str] = field(factory=list)
@@ -68,8 +65,8 @@ class Platform:
 
     def restart(self, node: PlatformNode) -> None:
         self.restarts.append(node.name)
-        self.roles[node.name] = node.role.upper()
         if node.role == "core":
+            self.connected.add(node.name)
             self.nodes[node.name].leader = "node-1"
 
     def write_lock(self, record: str, _version: str) -> None:
@@ -110,7 +107,7 @@ def platform(monkeypatch: pytest.MonkeyPatch) -> Iterator[Platform]:
         monkeypatch.setattr(module, "open_access", lambda *_, **__: nullcontext(access))
     with ExitStack() as running:
         for name in CORE:
-            found.nodes[name] = Node({"key": "ADMIN"}, name=name, roles=found.roles)
+            found.nodes[name] = Node({"key": "ADMIN"}, name=name, connected=found.connected)
             url = running.enter_context(application_api.serve(found.nodes[name]))
             found.ports[name] = int(url.rpartition(":")[2])
         yield found
@@ -160,16 +157,6 @@ def test_two_leaders_are_found_behind_a_load_balancer(
     assert "$ aether-infra restart node-5 --force" in capsys.readouterr().err
 
 
-def test_a_worker_that_votes_is_reported_with_a_remedy(
-    platform: Platform, capsys: pytest.CaptureFixture[str]
-) -> None:
-    platform.roles["worker-a"] = "CORE"
-    assert run(["status"]) == 1
-    error = capsys.readouterr().err
-    assert "worker-a votes, although it is not a core node" in error
-    follow_remedy(error)
-
-
 @pytest.mark.parametrize(("probe", "warns"), [("17 93", True), ("17 40", False), ("17", False)])
 def test_saturated_core_nodes_are_a_warning_that_names_the_edit(
     probe: str, platform: Platform, capsys: pytest.CaptureFixture[str], *, warns: bool
@@ -184,14 +171,14 @@ def test_saturated_core_nodes_are_a_warning_that_names_the_edit(
 def test_with_one_of_five_nodes_down_that_one_restarts_first(
     platform: Platform, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    del platform.roles["node-5"]
+    platform.connected.remove("node-5")
     assert (run(["restart", "node-2"]), platform.restarts) == (1, [])
     follow_remedy(capsys.readouterr().err)
     assert platform.restarts[0] == "node-5"
 
 
 def test_a_leader_that_is_cut_off_does_not_prove_that_the_others_are_down(platform: Platform) -> None:
-    platform.nodes["node-1"].roles = {"node-1": "CORE"}
+    platform.nodes["node-1"].connected = {"node-1"}
     assert (run(["restart", "node-2"]), platform.restarts) == (1, [])
 
 
@@ -219,7 +206,7 @@ def test_while_the_first_node_is_away_only_that_one_restarts(
     platform: Platform, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("aether_infra.operations.membership.ELECTION_SECONDS", 0)
-    del platform.roles["node-1"]
+    platform.connected.remove("node-1")
     for command in (["status"], ["restart", "node-2"]):
         assert run(command) == 1
         assert "restart no other until it is back" in capsys.readouterr().err

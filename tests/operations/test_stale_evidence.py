@@ -63,7 +63,7 @@ def list_vms(*names: str) -> dict[str, Any]:
         pytest.param(10, None, False, id="a new cluster"),
         pytest.param(10, -100, False, id="load balancers need more checks"),
         pytest.param(50, 5, True, id="it gets traffic"),
-        pytest.param(200, None, True, id="an older supervisor"),
+        pytest.param(200, None, True, id="its confirmation is overdue"),
     ],
 )
 def test_a_cluster_is_called_healthy_once_a_returning_node_gets_traffic(

@@ -13,7 +13,6 @@ from deployed_cluster import CASES, LABELS, READY, TASKS, Deployment, Servers, t
 from aether_infra.cli.main import run
 from aether_infra.cli.target import Target
 from aether_infra.cluster.worker_report import WORKER_KEY, WorkerReport
-from aether_infra.compat.older_managers import for_standalone_workers
 from aether_infra.operations import worker_health
 from aether_infra.operations.worker_health import KEEP_WORKERS
 from aether_infra.operations.workers import WorkerReports
@@ -73,7 +72,7 @@ def respond_with(monkeypatch: pytest.MonkeyPatch, name: str, leader: str, core: 
         (BEHIND, 1, "serving, behind|g:shop:1", "worker-a: the deployed version"),
         ("- serving 2;g:a:1 g:b:1;no-record;", 0, "serving|g:a:1, g:b:1", "warning: worker-a: the list of"),
         ("- serving 2;;overloaded;", 1, "serving", "worker-a: overloaded"),
-        ("- failed 0;;standalone-agent;\x1b[2J", 1, r"failed|\x1b[2J", "cloud.worker_mode"),
+        ("- failed 0;;standalone-agent;\x1b[2J", 1, r"failed|\x1b[2J", "JAVA_TOOL_OPTIONS"),
     ],
 )
 def test_a_url_is_enough_to_list_the_workers(
@@ -220,12 +219,12 @@ def test_the_url_of_a_worker_is_rejected_before_any_write(
         respond_with(patch, "i-0a", "i-0a", ["i-0a"])
         patch.setattr(ManagementApi, "write", write := Mock())
         assert run([*command.split(), "--url", cluster.url]) == 1
-    assert "is the standalone worker i-0a" in capsys.readouterr().err
+    assert "is the worker i-0a" in capsys.readouterr().err
     assert not write.called
     assert run(["status", "--url", cluster.url]) == 0
 
 
-def test_a_forwarding_worker_that_is_cut_off_is_not_called_standalone(
+def test_a_member_that_is_cut_off_is_not_mistaken_for_a_worker(
     cluster: Deployment, monkeypatch: pytest.MonkeyPatch, capsys: Capture
 ) -> None:
     respond_with(monkeypatch, "i-0a", "none", ["node-1", "node-2", "node-3"])
@@ -233,11 +232,12 @@ def test_a_forwarding_worker_that_is_cut_off_is_not_called_standalone(
     assert "there is no quorum" in capsys.readouterr().err
 
 
+@pytest.mark.parametrize("key", ["scaling", "standalone_scaling"], ids=["current", "0.14.0"])
 @pytest.mark.parametrize("scaling", [None, {"cpu_target": 0.7}])
-def test_the_state_says_whether_standalone_workers_have_a_manager(
-    scaling: object, deployed: Deployment
+def test_the_state_says_whether_workers_have_a_manager(
+    key: str, scaling: object, deployed: Deployment
 ) -> None:
     deployed.create("aws", settings='max_nodes = 6\n[cloud.manager]\nenabled = true\nimage = "m:1"')
-    deployed.write_state("aws", {"runtime": for_standalone_workers({"scaling": scaling})}, CASES["aws"][2])
+    deployed.write_state("aws", {"runtime": {"worker_mode": "standalone", key: scaling}}, CASES["aws"][2])
     found = Target().find()
-    assert (found.has_standalone_workers, found.has_manager) == (True, bool(scaling))
+    assert (found.has_workers, found.has_manager) == (True, bool(scaling))

@@ -19,6 +19,7 @@ from cpu_priority import PRIORITIZE
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.ports import Ports
 from aether_infra.cluster.tags import Role
+from aether_infra.cluster.worker_report import HEALTH_PATH
 from aether_infra.manager.cloud import CloudError, DnsRecord, Node, NodeSpec
 from aether_infra.remote.management_api import ApiError, ManagementApi
 from aether_infra.remote.membership import read_membership
@@ -47,6 +48,7 @@ class Instance:
     created_at: datetime
     registered: bool = False
     terminated: bool = False
+    is_forwarding: bool = False
 
 
 @define(slots=False)
@@ -56,8 +58,6 @@ class RealNodes:
     cluster: AetherCluster
     jar: str
     directory: Path
-    vcpus: int = 2
-    """The number by which the nodes divide the host's load average."""
     api_keys: str = f"{OPERATOR_KEY}:manager:service:OPERATOR"
     """The nodes' `AETHER_API_KEYS`."""
     instances: dict[str, Instance] = field(factory=dict, init=False)
@@ -113,9 +113,15 @@ class RealNodes:
     def management_port(self, number: int) -> int:
         return self._first_port + 5 * number
 
-    def _start(self, node_id: str, role: Role, number: int) -> None:
+    def add_forwarding_worker(self, node_id: str) -> None:
+        """Start a worker as Aether Infra 0.14.0 did by default: as a member of the cluster."""
+        self._start(node_id, "worker", len(self.instances) + 1, is_forwarding=True)
+
+    def _start(self, node_id: str, role: Role, number: int, *, is_forwarding: bool = False) -> None:
+        # A worker must not join, so it gets ports on which no core node listens.
+        offset = 1 if role == "core" or is_forwarding else 3
         peers = ",".join(
-            f"{peer}:127.0.0.1:{self.management_port(index) + 1}"
+            f"{peer}:127.0.0.1:{self.management_port(index) + offset}"
             for index, peer in enumerate(self.cluster.node_ids, 1)
         )
         port = self.management_port(number)
@@ -125,7 +131,7 @@ class RealNodes:
         settings = self.directory / f"{number}.toml"
         settings.write_text(environment["NODE_SETTINGS"], encoding="utf-8")
         options = [option for option in environment["JAVA_OPTS"].split() if option != "-XX:+UseZGC"]
-        options += [*OPTIONS, f"-XX:ActiveProcessorCount={self.vcpus}"]
+        options += [*OPTIONS, "-XX:ActiveProcessorCount=2"]
         with (self.directory / f"{number}.log").open("wb") as log:
             process = subprocess.Popen(
                 [*PRIORITIZE, find_java(), *options, "-jar", self.jar, f"--config={settings}"],
@@ -134,7 +140,9 @@ class RealNodes:
                 stderr=log,
                 start_new_session=True,
             )
-        self.instances[f"machine-{number}"] = Instance(node_id, role, number, process, datetime.now(UTC))
+        self.instances[f"machine-{number}"] = Instance(
+            node_id, role, number, process, datetime.now(UTC), is_forwarding=is_forwarding
+        )
 
     def kill(self, node_id: str) -> None:
         """Kill a node's process. Its instance stays listed."""
@@ -167,6 +175,7 @@ class RealNodes:
                 state="running",
                 address=f"10.0.0.{instance.number}",
                 created_at=instance.created_at,
+                outdated=instance.is_forwarding,
             )
             for id_, instance in self.instances.items()
             if instance.process.poll() is None or not instance.terminated
@@ -183,16 +192,36 @@ class RealNodes:
 
 
 class LoopbackTransport(httpx.AsyncHTTPTransport):
-    """Routes requests for a node's virtual address to its management port on loopback."""
+    """Routes requests for a node's virtual address to its management port on loopback.
+
+    These nodes have no supervisor, so this also serves the health port of each live node, as `manager/demo.py` does.
+    """
 
     def __init__(self, nodes: RealNodes) -> None:
         super().__init__(verify=False)
         self._nodes = nodes
+        self.cpu_percent = 1
+        """The utilization that every node reports."""
 
     async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
         number = int(request.url.host.rpartition(".")[2])
-        request.url = request.url.copy_with(host="127.0.0.1", port=self._nodes.management_port(number))
-        return await super().handle_async_request(request)
+        url = request.url.copy_with(host="127.0.0.1", port=self._nodes.management_port(number))
+        if request.url.port != self._nodes.cluster.ports.health:
+            request.url = url
+            return await super().handle_async_request(request)
+        live = await super().handle_async_request(httpx.Request("GET", url.copy_with(path="/health/live")))
+        await live.aclose()
+        text = self._list_health_files(self._nodes.instances[f"machine-{number}"]).get(url.path)
+        return httpx.Response(404 if text is None else 200, stream=httpx.ByteStream((text or "").encode()))
+
+    def _list_health_files(self, instance: Instance) -> dict[str, str]:
+        if instance.is_forwarding:
+            return {}
+        return {
+            "/serving": "",
+            "/metrics.txt": f"aether_infra_joined 1\naether_infra_cpu_utilization {self.cpu_percent}e-2\n",
+            HEALTH_PATH.format(instance.node_id): f"10.0.0.{instance.number} serving 0;;;\n",
+        }
 
 
 def runtime(cluster: AetherCluster) -> dict[str, Any]:

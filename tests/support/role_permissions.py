@@ -148,6 +148,7 @@ SCRIPTS: Final = {
             "ecr:GetAuthorizationToken",
             "ecr:GetDownloadUrlForLayer",
         ],
+        r"aws autoscaling set-instance-health": ["autoscaling:SetInstanceHealth"],
         r"aws ssm get-document": ["ssm:GetDocument"],
         r"aws ssm get-parameter": ["kms:Decrypt", "ssm:GetParameter"],
         r"aws secretsmanager get-secret-value": ["kms:Decrypt", "secretsmanager:GetSecretValue"],

@@ -259,7 +259,7 @@ class DemoAether(httpx.AsyncBaseTransport):
 
     def _readiness(self, node: Instance) -> tuple[int, Any]:
         connected = self._is_connected(node)
-        peers = len(self._alive()) - 1
+        peers = sum(each.role == "core" for each in self._alive()) - 1 if node.role == "core" else 0
         status = "UP" if connected else "DOWN"
         consensus = "Cluster active" if connected else "Consensus not established"
         components = [

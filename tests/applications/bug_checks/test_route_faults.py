@@ -10,7 +10,6 @@ import pytest
 
 from aether_infra.applications.bug_checks.route_faults import (
     FaultKind,
-    find_forwarding_faults,
     find_route_faults,
 )
 from aether_infra.applications.declared_routes import DeclaredRoute
@@ -125,8 +124,6 @@ def observe(routes: Sequence[DeclaredRoute]) -> set[tuple[DeclaredRoute, str]]:
                     seen.add((route, "wrong_handler" if handler else "not_found"))
                 if {local.role, forwarder.role} - {"", route.role}:
                     seen.add((route, "wrong_role"))
-                if forwarder.role not in {"", route.role}:
-                    seen.add((route, "forwarder"))
     return seen
 
 
@@ -147,10 +144,9 @@ def test_every_fault_of_the_model_is_predicted(slices):
     for seed in range(60):
         routes = draw_routes(seed, slices)
         predicted = {(each.route, str(each.kind)) for each in find_route_faults(routes)}
-        predicted |= {(each.route, "forwarder") for each in find_forwarding_faults(routes)}
         seen = observe(routes)
         assert seen <= predicted, seed
         kinds |= {kind for _, kind in seen}
         if len(slices) == 1:  # One slice has only one order, so a rejection must always have a reason.
             assert {each for each in predicted if each[1] == "skipped_role"} <= seen, seed
-    assert kinds == {*FaultKind, "forwarder"} - {FaultKind.WRONG_PARAMETERS}
+    assert kinds == {*FaultKind} - {FaultKind.WRONG_PARAMETERS}

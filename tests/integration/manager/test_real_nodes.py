@@ -8,10 +8,8 @@ from __future__ import annotations
 
 import asyncio
 import os
-import subprocess
 import time
 from collections.abc import Callable, Iterator
-from math import ceil
 from pathlib import Path
 from typing import Any
 
@@ -38,8 +36,7 @@ TIMEOUTS = Timeouts(poll_seconds=1, drain_seconds=2, join_seconds=240)
 
 @pytest.fixture
 def nodes(tmp_path: Path) -> Iterator[RealNodes]:
-    """Three core nodes that report at most 40% CPU utilization while the test adds no load."""
-    nodes = RealNodes(CLUSTER, JAR, tmp_path, vcpus=max(4, ceil(os.getloadavg()[0] / 0.35)))
+    nodes = RealNodes(CLUSTER, JAR, tmp_path)
     try:
         nodes.start_core_nodes()
         yield nodes
@@ -47,14 +44,13 @@ def nodes(tmp_path: Path) -> Iterator[RealNodes]:
         nodes.close()
 
 
-def manage(nodes: RealNodes, **settings: Any) -> RuntimeManager:
-    transport = LoopbackTransport(nodes)
+def manage(nodes: RealNodes, transport: LoopbackTransport | None = None, **settings: Any) -> RuntimeManager:
     return create_manager(
-        runtime(CLUSTER) | {"workers_run_slices": True},  # Otherwise no load would add a worker.
+        runtime(CLUSTER),
         nodes,
         ":memory:",
         api_key=OPERATOR_KEY,
-        transport=transport,
+        transport=transport or LoopbackTransport(nodes),
         timeouts=TIMEOUTS,
         **settings,
     )
@@ -125,9 +121,13 @@ def test_drained_core_node_can_be_activated(nodes: RealNodes) -> None:
 
 
 def test_scales_with_the_load_and_replaces_a_dead_worker(nodes: RealNodes) -> None:
-    """A node reports the host's load average divided by its vCPUs."""
     scaling = Scaling(
-        cpu_target=0.5, scale_out_seconds=5, scale_in_seconds=10, unhealthy_seconds=15, interval_seconds=2
+        cpu_target=0.5,
+        scale_out_seconds=5,
+        scale_in_seconds=10,
+        warm_up_seconds=5,
+        unhealthy_seconds=15,
+        interval_seconds=2,
     )
 
     def workers() -> set[str]:
@@ -141,20 +141,33 @@ def test_scales_with_the_load_and_replaces_a_dead_worker(nodes: RealNodes) -> No
         async with manager:
             await asyncio.sleep(10)
             assert not workers(), manager.controller.reason
-            busy = ["nice", "-n", "19", "sh", "-c", "while :; do :; done"]
-            burners = [subprocess.Popen(busy) for _ in range(nodes.vcpus)]  # noqa: ASYNC220 - does not block
-            try:
-                await wait_until(lambda: len(serving()) == 2 and not manager.journal.unfinished(), 400)
-                dead = min(serving())
-                nodes.kill(dead)
-                await wait_until(lambda: dead not in workers() and len(serving()) == 2, 400)
-            finally:
-                for burner in burners:
-                    burner.kill()
-                    burner.wait()
+            transport.cpu_percent = 100
+            await wait_until(lambda: len(serving()) == 2 and not manager.journal.unfinished(), 400)
+            dead = min(serving())
+            nodes.kill(dead)
+            await wait_until(lambda: dead not in workers() and len(serving()) == 2, 400)
+            transport.cpu_percent = 1
             await wait_until(lambda: not workers(), 600)
 
-    manager = manage(nodes, scaling=scaling)
+    transport = LoopbackTransport(nodes)
+    manager = manage(nodes, transport, scaling=scaling)
+    asyncio.run(scenario())
+
+
+def test_replaces_a_forwarding_worker_without_losing_the_quorum(nodes: RealNodes) -> None:
+    def is_replaced() -> bool:
+        workers = [nodes.instances[node.id] for node in nodes.list_nodes() if node.role == "worker"]
+        return [(each.is_forwarding, each.registered) for each in workers] == [(False, True)]
+
+    async def scenario() -> None:
+        nodes.add_forwarding_worker("worker-old")
+        async with asyncio.timeout(600), manage(nodes, scaling=Scaling(interval_seconds=2)) as manager:
+            leader = (await manager.observer.observe()).health.leader
+            while not is_replaced():
+                health = (await manager.observer.observe()).health
+                assert (health.ready, health.leader) == ({*CLUSTER.node_ids}, leader)
+                await asyncio.sleep(1)
+
     asyncio.run(scenario())
 
 
@@ -206,8 +219,8 @@ async def find_differences(nodes: RealNodes, fake: DemoAether) -> list[str]:
     differences = []
     for node in nodes.list_nodes():
         [twin] = [each for each in fake.cloud.list_nodes() if each.node_id == node.node_id]
-        # Workers differ in what they know about the cluster, and the manager only checks their health.
-        for request in REQUESTS if node.role == "core" else REQUESTS[:2]:
+        # Workers differ in what they know about the cluster, and the manager only checks their liveness.
+        for request in REQUESTS if node.role == "core" else REQUESTS[:1]:
             for real_key, fake_key in ((OPERATOR_KEY, API_KEY), ("", ""), ("wrong", "wrong")):
                 real = await query(LoopbackTransport(nodes), node.address, real_key, request)
                 ours = await query(fake, twin.address, fake_key, request)
@@ -235,7 +248,7 @@ def test_fake_responds_like_real_nodes(nodes: RealNodes) -> None:
             await finish(manager, await manager.operations.submit(Operation(id="", kind="create")))
             leader = (await manager.observer.observe()).health.leader
         fake = make_twin(nodes, leader)
-        # The new worker's metrics reach the followers some seconds after the leader.
+        # The nodes' metrics reach the followers some seconds after the leader.
         deadline = time.monotonic() + 60
         while (differences := await find_differences(nodes, fake)) and time.monotonic() < deadline:
             await asyncio.sleep(2)
