@@ -78,7 +78,7 @@ def use_load_balancers(program: Program, network: digitalocean.Network) -> None:
         network=network,
         host_name="own.example.com",
         certificate_name="own-certificate",
-        load_balancer_nodes=4,
+        load_balancer_size=4,
         idle_timeout_seconds=188,
         protect=False,
         application_port=8303,
