@@ -155,17 +155,19 @@ def test_an_update_that_adds_a_skipped_role_check_is_rejected(cluster, capsys, r
 
 
 @pytest.mark.parametrize(
-    ("key", "report", "code"),
+    ("report", "code"),
     [
-        pytest.param("jvm", f"{JOINED_AT} [repairs=applied heap=1536]", 0, id="it had the web repairs"),
-        pytest.param("jvm", f"{JOINED_AT + 1} [repairs=applied heap=1536]", 2, id="reverted to 0.12.0"),
-        pytest.param("repairs", "", 2, id="it has never reported"),
+        pytest.param(
+            "7 [web=applied carriers=ok][repairs=applied heap=1536]", 0, id="it had the web repairs"
+        ),
+        pytest.param("7 [web=absent carriers=ok][repairs=applied heap=1536]", 2, id="it lacked them"),
+        pytest.param("", 2, id="it has never reported"),
     ],
 )
-def test_a_core_node_that_is_down_counts_with_its_last_report(cluster, key, report, code):
+def test_a_core_node_that_is_down_counts_with_its_last_report(cluster, report, code):
     cluster.repair()
     assert cluster.release("1.0.0", [CREATE]) == 0
-    cluster.config[f"aether-infra.{key}.node-3"] = report
+    cluster.config["aether-infra.archives.node-3"] = report
     cluster.absent = "node-3"
     assert cluster.release("1.1.0", [CREATE, PURGE]) == code
 
