@@ -10,7 +10,7 @@ from stack_order import find_dependencies
 from synthesis import synthesized_stacks
 
 from aether_infra.review.predict import predict_plans
-from configs import ROOT
+from configs import ROOT, with_workers
 
 FARGATE, EC2 = "[cloud.aws]", '[cloud.aws]\ncompute = "ec2"'
 MANAGER = 'cloud.manager = { enabled = true, image = "ghcr.io/acme/aether-manager:1.0.0" }\n'
@@ -70,7 +70,7 @@ def test_an_existing_vpc_and_its_subnets_cannot_be_swapped(synthesize: Any) -> N
 
 @pytest.mark.further
 def test_new_ec2_workers_start_after_the_core_nodes_and_before_old_workers_terminate(synthesize: Any) -> None:
-    stack = synthesize('[cloud.aws]\ncompute = "ec2"')
+    stack = synthesize(with_workers(EC2))
     ((name, group),) = stack.resources("autoscaling_group").items()
     before = find_dependencies(stack.document)[f"aws_autoscaling_group.{name}"]
     assert {f"aws_ssm_association.{each}" for each in stack.resources("ssm_association")} <= before
@@ -81,7 +81,7 @@ def test_new_ec2_workers_start_after_the_core_nodes_and_before_old_workers_termi
 @pytest.mark.further
 @pytest.mark.parametrize(("config", "type_"), [(FARGATE, "ecs_service"), (EC2, "autoscaling_group")])
 def test_the_manager_takes_over_the_worker_group(synthesize: Any, config: str, type_: str) -> None:
-    old, new = synthesize(config), synthesize(MANAGER + config)
+    old, new = synthesize(with_workers(config)), synthesize(MANAGER + config)
     (name,) = (name for name in old.resources(type_) if "workers" in name)
     group = new.resources(type_)[name]
     assert group.get("min_size", group.get("desired_count")) == 0

@@ -201,15 +201,3 @@ def test_fargate_takes_the_30_kb_of_variables_that_always_fitted(synthesize: Any
         synthesize(f"[cloud.aws]\n[cloud.environment]\n{variables}").resources("ecs_task_definition").values()
     ):
         assert len(json.dumps(definition)) < 60_000
-
-
-def test_names_that_have_moved_to_other_modules_are_still_importable() -> None:
-    from aether_infra.aws import config
-
-    moved = """
-    ADDRESSES_PER_EKS_NODE CONNECTED_GROUPS EXTRA_EKS_NODES GROUP_ID IAM_PATH INSTANCE_TYPE IP_ADDRESS
-    MAX_FARGATE_CHECK_SECONDS MAX_TASK_DEFINITION_BYTES MIXED_ROLES OCTET REPOSITORY_ARN RESERVED_GROUP_RULES
-    RESERVED_PER_SUBNET RESTRICTED_ZONES ROLE_ARN SUBNETS TASK_DEFINITION_BASE_BYTES ZONE ZONE_ID_PATTERN arn partition
-    resource_id
-    """
-    assert not set(moved.split()) - vars(config).keys()

@@ -125,7 +125,7 @@ def test_arguments_accept_values_that_are_unknown_until_apply(build: Callable[..
         )
         subnets = [f"subnet-0a1b2c3d4e5f6001{number}" for number in range(3)]
         network = aws.ExistingNetwork(stack, "network", vpc_id="vpc-1", private_subnet_ids=subnets)
-        more = {"admin_arns": [role.string_value], "authorized_cidrs": [office.string_value]}
+        more = {"admin_principals": [role.string_value], "authorized_cidrs": [office.string_value]}
         class_(
             stack,
             "orders",

@@ -80,17 +80,6 @@ def test_the_quorum_alarm_also_needs_a_healthy_target(
 
 
 @pytest.mark.further
-@pytest.mark.parametrize(("workers", "average"), [(None, 60), (20, 50)])
-def test_missing_workers_do_not_lower_the_average(synthesize: Any, workers: int | None, average: int) -> None:
-    policy = synthesize("cloud.workers_run_slices = true\n[cloud.aws]").only("appautoscaling_policy")
-    metrics = policy["target_tracking_scaling_policy_configuration"]["customized_metric_specification"][
-        "metrics"
-    ]
-    values = {"node_1": 50, "node_2": 60, "node_3": 70, "workers": workers}
-    assert evaluate(metrics[-1]["expression"], dict(values)) == average
-
-
-@pytest.mark.further
 @pytest.mark.parametrize(
     ("core", "workers", "demand"),
     [
@@ -101,7 +90,7 @@ def test_missing_workers_do_not_lower_the_average(synthesize: Any, workers: int 
         pytest.param((2, None, None), (10,), 10, id="core nodes are down"),
     ],
 )
-def test_standalone_workers_scale_from_and_to_zero(
+def test_workers_scale_from_and_to_zero(
     synthesize: Any, core: tuple[Any, ...], workers: tuple[int, ...], demand: int
 ) -> None:
     policy = synthesize(STANDALONE).only("appautoscaling_policy")[
@@ -119,7 +108,7 @@ def test_standalone_workers_scale_from_and_to_zero(
     ("compute", "metric", "updating", "lost"),
     [("fargate", "UnHealthyHostCount", [1], [3]), ("eks", "pod_status_ready", [1, 1, 0], [0, 0, None])],
 )
-def test_standalone_workers_do_not_hide_a_lost_quorum(
+def test_workers_do_not_hide_a_lost_quorum(
     synthesize: Any, compute: str, metric: str, updating: list[Any], lost: list[Any]
 ) -> None:
     alarms = synthesize(f'{STANDALONE}\ncompute = "{compute}"').resources("cloudwatch_metric_alarm").values()

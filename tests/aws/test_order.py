@@ -143,6 +143,6 @@ def test_nodes_depend_on_the_https_egress_rule(config: Any, synthesize: Any) -> 
 
 def test_capacity_providers_wait_for_the_service_linked_role(synthesize: Any) -> None:
     """In a new account, the provider waits for the service-linked role only when it creates a service."""
-    graph = find_dependencies(synthesize("[cloud.aws]").document)
+    graph = find_dependencies(synthesize("[cloud.aws]\nmax_nodes = 10").document)
     (providers,) = of_type(graph, "ecs_cluster_capacity_providers")
     assert graph[providers] & {*of_type(graph, "ecs_service")}

@@ -82,6 +82,8 @@ EDITS = {
         [
             f"{NODES} ingress tcp 8080 {MANAGER}",
             f"{MANAGER} egress tcp 8080 {NODES}",
+            f"{NODES} ingress tcp 8071 {MANAGER}",
+            f"{MANAGER} egress tcp 8071 {NODES}",
             f"{MANAGER} egress tcp 443 0.0.0.0/0",
             f"{MANAGER} egress tcp 2049 {JOURNAL}",
             f"{JOURNAL} ingress tcp 2049 {MANAGER}",

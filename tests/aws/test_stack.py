@@ -76,7 +76,7 @@ def test_only_these_connections_are_allowed(config: Path, synthesize: Any) -> No
         ("load-balancer", "nodes", management),
         *([] if eks else [("load-balancer", "nodes", loaded.app_http.port + 1)]),  # the readiness check
         ("manager", "nodes", ports.management),
-        *([("manager", "nodes", loaded.app_http.port + 1)] if loaded.has_standalone_workers else []),
+        ("manager", "nodes", loaded.app_http.port + 1),
         ("nodes", "data", 2049),
         ("manager", "manager", 2049),  # the journal
         ("control-plane", "nodes", None),

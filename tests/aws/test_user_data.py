@@ -17,6 +17,7 @@ from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.machine import update_script
 from aether_infra.cluster.releases import DEFAULT_IMAGE
 from aether_infra.errors import ConfigError
+from configs import with_workers
 
 EC2 = '[cloud.aws]\ncompute = "ec2"'
 
@@ -52,18 +53,18 @@ def test_the_largest_scripts_and_settings_fit_in_a_document() -> None:
 
 
 def test_user_data_contains_neither_scripts_nor_settings(synthesize: Any) -> None:
-    stack = synthesize(EC2)
+    stack = synthesize(with_workers(EC2))
     assert not any(
         each.keys() & {"user_data", "user_data_base64"} for each in stack.resources("instance").values()
     )
     text = stack.only("launch_template")["user_data"]
     assert "local." not in text
-    assert len(text) < user_data.MAX_USER_DATA_BYTES / 8
+    assert len(text) < user_data.MAX_USER_DATA_BYTES / 6  # only the commands that install and admit a worker
 
 
 def test_the_previous_worker_document_outlives_a_failed_update(synthesize: Any) -> None:
     """Terraform deletes it only after it has updated the Auto Scaling group, which waits for the core nodes."""
-    stack = synthesize(EC2)
+    stack = synthesize(with_workers(EC2))
     (group,) = stack.resources("autoscaling_group")
     ((name, document),) = (each for each in stack.resources("ssm_document").items() if "worker" in each[0])
     assert document["lifecycle"]["create_before_destroy"]

@@ -12,7 +12,7 @@ from cdktf_cdktf_provider_azurerm.resource_group import ResourceGroup
 from compositions.azure import new_stack, synthesize_stacks
 from stack_json import assert_references_resolved, render_app
 
-from aether_infra.azure import Address, AksCluster, Domain, Identity, Network, Registry, VmCluster
+from aether_infra.azure import Address, AksCluster, Domain, Network, VmCluster
 from aether_infra.azure.constructs.provider import add_provider
 
 IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
@@ -110,22 +110,6 @@ def test_invalid_arguments_are_rejected(arguments: Callable[[Address], Any], mes
     address = Address(stack, "address", name="shop", resource_group=group, network=network)
     with pytest.raises(ValueError, match=message):
         VmCluster(stack, "orders", image=IMAGE, resource_group=group, **arguments(address))
-
-
-def test_identity_rights_is_a_deprecated_alias_of_permissions() -> None:
-    stack = new_stack(App(), "shop")
-    group = ResourceGroup(stack, "group", name="shop", location="westeurope")
-    identity = Identity(stack, "identity", name="shop", resource_group=group)
-    with pytest.warns(DeprecationWarning, match="use permissions"):
-        assert identity.rights is identity.permissions
-
-
-def test_the_zonal_argument_of_a_registry_is_deprecated() -> None:
-    stack = new_stack(App(), "shop")
-    group = ResourceGroup(stack, "group", name="shop", location="westeurope")
-    with pytest.warns(DeprecationWarning, match="zonal") as caught:
-        Registry(stack, "registry", resource_group=group, repository="node", zonal=False)
-    assert caught[0].filename == __file__
 
 
 @pytest.mark.further

@@ -26,7 +26,7 @@ WARNING = "min_nodes: allows an empty scale set"
     ("cloud", "azure", "is_warned"),
     [
         (STANDALONE, VM, True),
-        ("workers_run_slices = true", VM, True),
+        ("", f"{VM}\nmax_nodes = 10", True),
         (STANDALONE, f"{VM}\nmin_nodes = 4", False),
         (STANDALONE, f"{VM}\nmax_nodes = 3", False),
         (STANDALONE, 'compute = "aks"', False),

@@ -17,7 +17,7 @@ from aether_infra.clouds import load_config_text
 from aether_infra.errors import ConfigError
 from aether_infra.manager.cloud import read_settings
 from aether_infra.review.changes import review_change
-from configs import ROOT
+from configs import ROOT, with_workers
 
 Synthesize = Callable[[str | Path], dict[str, Any]]
 SUBSCRIPTION = 'subscription_id = "3f2504e0-4f89-41d3-9a0c-0305e82c3301"'
@@ -213,8 +213,8 @@ def test_azure_stops_one_core_node_at_a_time_to_change_its_disks(synthesize: Syn
 def test_the_health_probe_changes_only_after_all_nodes_are_updated(
     synthesize: Synthesize,
 ) -> None:
-    """Azure serves no traffic if all VMs fail the probe, and nodes from version 0.1.0 do not respond to it."""
-    stack = synthesize(VM)["azure"]
+    """Azure serves no traffic if all VMs fail the probe."""
+    stack = synthesize(with_workers(VM))["azure"]
     joined = {
         f"azurerm_virtual_machine_run_command.{name}"
         for name in stack["resource"]["azurerm_virtual_machine_run_command"]
@@ -350,7 +350,7 @@ def test_the_manager_creates_workers_like_the_scale_set(synthesize: Synthesize) 
     stack = synthesize(managed)["azure"]
     assert [each["instances"] for each in resources(stack, "linux_virtual_machine_scale_set")] == [0]
     assert not resources(stack, "monitor_autoscale_setting")
-    (scale_set,) = resources(synthesize(VM)["azure"], "linux_virtual_machine_scale_set")
+    (scale_set,) = resources(synthesize(with_workers(VM))["azure"], "linux_virtual_machine_scale_set")
     runtime = stack["output"]["runtime"]["value"]
     settings = read_settings(AzureSettings, runtime)
     properties = settings.machine_template["properties"]
@@ -546,12 +546,12 @@ def test_a_new_default_size_does_not_resize_running_vms(
 
 
 def test_workers_follow_the_size_of_the_running_core_nodes(synthesize: Synthesize) -> None:
-    (scale_set,) = resources(synthesize(VM)["azure"], "linux_virtual_machine_scale_set")
+    (scale_set,) = resources(synthesize(with_workers(VM))["azure"], "linux_virtual_machine_scale_set")
     assert re.fullmatch(r"\$\{azurerm_linux_virtual_machine\.[\w-]+\.size\}", scale_set["sku"])
 
 
 def test_the_extension_of_the_workers_contains_their_custom_data(synthesize: Synthesize) -> None:
-    stack = synthesize(VM)["azure"]
+    stack = synthesize(with_workers(VM))["azure"]
     (scale_set,) = resources(stack, "linux_virtual_machine_scale_set")
     (extension,) = (each for each in scale_set["extension"] if each["type"] == "CustomScript")
     (script,) = re.findall(r"local\.([\w-]+)", extension["protected_settings"])
@@ -599,7 +599,7 @@ def test_a_bastion_in_an_existing_network_reaches_the_nodes(synthesize: Synthesi
 
 
 def test_other_hardware_replaces_the_scale_set(synthesize: Synthesize) -> None:
-    stack = synthesize(VM)["azure"]
+    stack = synthesize(with_workers(VM))["azure"]
     (workers,) = resources(stack, "linux_virtual_machine_scale_set")
     (trigger,) = workers["lifecycle"]["replace_triggered_by"]
     followed = stack["resource"]["terraform_data"][trigger.partition(".")[2]]["triggers_replace"]["kind"]

@@ -69,12 +69,12 @@ def test_init_accepts_unquoted_values(capsys: pytest.CaptureFixture[str]) -> Non
         assert message in capsys.readouterr().err
 
 
-def test_init_suggests_standalone_workers() -> None:
+def test_init_suggests_workers() -> None:
     assert run(["init", "--cloud", "kubernetes", "--yes"]) == 0
     file = Path("aether.toml")
-    assert not load_config(file).has_standalone_workers
+    assert load_config(file).section("kubernetes").max_nodes == 3
     file.write_text(file.read_text("utf-8").replace("# worker_mode =", "worker_mode ="), "utf-8")
-    assert load_config(file).has_standalone_workers
+    assert load_config(file).section("kubernetes").max_nodes == 10
 
 
 def test_init_finds_the_table_of_a_key() -> None:

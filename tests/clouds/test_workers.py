@@ -1,23 +1,40 @@
-"""Which clusters run workers, what scales them, and how long a node waits for a request that it forwards."""
+"""Which keys enable workers, what that changes on each compute type, and how long a node waits for a request."""
 
 from __future__ import annotations
 
 import json
 import re
 import tomllib
+from base64 import b64encode
 from pathlib import Path
+from random import Random
 from typing import Any
 
 import pytest
+import tomli_w
 from cdktf import App
 from edits import COMPUTE_TYPES, DIRECTORY
-from stack_json import render_app
+from node_blocks import CARRIERS, STORES, list_blocks, read_with_references
+from stack_json import render_app, resources
+from stack_order import find_dependencies
 from team_stacks import TeamStack, load
 
 from aether_infra.clouds import load_config_text
+from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.machine import program_digest
+from aether_infra.cluster.start_command import supervisor_source
 from aether_infra.config.problems import walk
 from aether_infra.review.changes import review_change
+from aether_infra.terraform.user_data import SOURCE_BYTES_PER_SECRET, compressed_size
 
+STANDALONE = 'worker_mode = "standalone"'
+MANAGER = 'manager = { enabled = true, image = "example.com/manager:1" }'
+AGENT = "standalone-agent.jar"
+"""Only the supervisor of a worker has this."""
+MEMBER = "watch_node"
+"""Only the supervisor of a core node has this."""
+LARGE = {"aws": 40, "aws-ec2": 16, "azure-vm": 30, "digitalocean-vm": 22, "gcp-vm": 80}
+"""With so many long variables, the core nodes get a stored or a frozen supervisor."""
 SIZES = {
     "aws_appautoscaling_target": "max_capacity",
     "aws_autoscaling_group": "max_size",
@@ -32,15 +49,66 @@ SIZES = {
 }
 """The arguments that set or limit the number of workers, by resource type."""
 every_compute_type = pytest.mark.parametrize("name", COMPUTE_TYPES)
+GROUPS = re.compile(
+    r"(aws_ecs_service|aws_autoscaling_group|azurerm_linux_virtual_machine_scale_set|digitalocean_droplet_autoscale|"
+    r"google_compute_region_instance_group_manager|kubernetes_deployment_v1|oci_core_instance_pool)\..*worker"
+)
+CORE_NODES = re.compile(
+    r"(aws_ecs_service|aws_ssm_association|azurerm_virtual_machine_run_command|digitalocean_droplet|"
+    r"google_compute_instance_group_manager|oci_core_instance)\..*node-\d|kubernetes_stateful_set_v1\."
+)
+DESIGN_CARD = """
+[cloud]
+provider = "aws"
+[cloud.aws]
+region = "us-west-2"
+vpc_cidr = "10.0.0.0/16"
+instance_type = "m6i.large"
+min_nodes = 3
+max_nodes = 10
+ecr_repository = "aether-node"
+certificate_arn = "arn:aws:acm:us-west-2:123456789012:certificate/12345678-1234-1234-1234-123456789012"
+[cloud.gcp]
+project = "my-project"
+region = "us-central1"
+zone = "us-central1-a"
+machine_type = "e2-standard-4"
+[cloud.azure]
+subscription_id = "3f2504e0-4f89-41d3-9a0c-0305e82c3301"
+resource_group = "aether-rg"
+location = "westus2"
+vm_size = "Standard_D4s_v3"
+"""
 
 
-def example(name: str, keys: str = "") -> str:
-    """An example with more keys in its cloud's table."""
-    header = f"[cloud.{name.partition('-')[0]}]\n"
-    return (DIRECTORY / f"{name}.toml").read_text("utf-8").replace(header, f"{header}{keys}\n")
+def example(name: str, *keys: str) -> str:
+    """An example with more keys in `[cloud]`."""
+    text = (DIRECTORY / f"{name}.toml").read_text("utf-8")
+    return text.replace("[cloud]\n", "\n".join(["[cloud]", *keys, ""]))
 
 
-def blocks(stacks: dict[str, Any]) -> dict[str, Any]:
+def find_block(stacks: dict[str, Any], prefix: str) -> Any:
+    [block] = (block for address, block in list_blocks(stacks).items() if address.startswith(prefix))
+    return block
+
+
+def assert_only_workers_are_standalone(stacks: dict[str, Any]) -> None:
+    # Oracle's policy names all secrets, and each instance records its digest.
+    blocks = {address: block for address, block in list_blocks(stacks).items() if "policy" not in address}
+    source = supervisor_source(AetherCluster(name="shop", worker_mode="standalone"), "worker")
+    roles = set()
+    for address in (each for each in blocks if each.startswith(CARRIERS)):
+        is_worker = bool(re.search("worker|launch", address))
+        roles.add(is_worker)
+        text = read_with_references(blocks, address)
+        assert (AGENT in text, MEMBER in text) == (is_worker, not is_worker), address
+        assert not (is_worker and "frozen" in " ".join(STORES.findall(text)))
+        for digest in re.findall(r"store /etc/aether/supervisor\.sh (\w+)", text):
+            assert (digest == program_digest(source)) == is_worker
+    assert roles == {True, False}
+
+
+def list_resources(stacks: dict[str, Any]) -> dict[str, Any]:
     return {
         f"{type_}.{id_}": block
         for stack in stacks.values()
@@ -51,67 +119,237 @@ def blocks(stacks: dict[str, Any]) -> dict[str, Any]:
 
 def most_workers(stacks: dict[str, Any]) -> int:
     sizes = []
-    for address, block in blocks(stacks).items():
+    for address, block in list_resources(stacks).items():
         arguments = SIZES.get(address.partition(".")[0])
         if arguments and "worker" in json.dumps(block):
             found = (size for path, size in walk(block, "") if re.search(rf"\b({arguments})$", path))
             sizes += [int(size) * block.get("count", 1) for size in found]
-    return max(sizes)
-
-
-@pytest.mark.further(except_first=True)
-@every_compute_type
-@pytest.mark.parametrize(("keys", "workers"), [("", 0), ("max_nodes = 10", 7)], ids=["default", "requested"])
-def test_workers_run_only_on_request_and_with_one_warning(
-    synthesize: Any, name: str, keys: str, workers: int
-) -> None:
-    text = example(name, keys)
-    assert most_workers(synthesize(text)) == workers
-    warnings = [str(each) for each in load_config_text(text).warnings if "worker" in each.message]
-    assert len(warnings) == bool(workers)
-    assert all("only forward" in each and "set worker_mode" in each for each in warnings)
-    assert all('worker_mode = "standalone"' in each for each in warnings)
+    return max(sizes, default=0)
 
 
 @every_compute_type
-def test_the_advised_edit_is_enough(name: str) -> None:
+def test_each_key_enables_workers(name: str) -> None:
+    cloud = name.partition("-")[0]
+
+    def count_workers(*shared: str, **keys: Any) -> int:
+        tables = tomllib.loads(example(name, *shared))
+        tables["cloud"][cloud] |= keys
+        config = load_config_text(tomli_w.dumps(tables))
+        return config.aether_cluster(config.sections[cloud]).max_workers
+
+    assert count_workers() == 0
+    assert count_workers(STANDALONE) == count_workers(MANAGER) == 7
+    assert count_workers("scaling.cpu_target_percent = 60") == 7
+    assert count_workers(min_nodes=4) == count_workers(max_nodes=10) == 7
+    if cloud not in {"digitalocean", "kubernetes"}:
+        assert count_workers(spot=True) == 7
+
+
+@pytest.mark.further
+@every_compute_type
+def test_only_a_file_with_workers_has_resources_for_them(synthesize: Any, name: str) -> None:
+    for text, workers in ((example(name), 0), (example(name, STANDALONE), 7)):
+        stacks = synthesize(text)
+        assert most_workers(stacks) == workers
+        assert len([*filter(GROUPS.match, list_resources(stacks))]) == bool(workers)
+        for stack in stacks.values():
+            runtime = stack["output"]["runtime"]["value"]
+            assert (runtime["release"], runtime["max_nodes"]) == ("1.0-alpha", 3 + workers)
+    remaining = [each for each in list_resources(synthesize(example(name))) if "worker" in each]
+    # The guard against deleting a spot node pool must outlive the workers.
+    assert all(each.startswith("terraform_data.nodes_worker-machines") for each in remaining), remaining
+
+
+@pytest.mark.further
+@every_compute_type
+def test_adding_or_removing_workers_restarts_no_core_node(synthesize: Any, name: str) -> None:
+    without, with_workers = synthesize(example(name)), synthesize(example(name, STANDALONE))
+    for old, new in ((without, with_workers), (with_workers, without)):
+        findings = [each for review in review_change(old, new).values() for each in review.findings]
+        assert not [each for each in findings if each.is_destructive or each.effect == "restart"]
+    before, after = list_resources(with_workers), list_resources(without)
+    for address in filter(re.compile(r"\w+_(node_pool|node_group|addon)\.").match, before):
+        assert after[address] == before[address], "other pods use the node pools too"
+
+
+@pytest.mark.further
+@every_compute_type
+def test_the_workers_are_updated_after_every_core_node(synthesize: Any, name: str) -> None:
+    graph = {
+        address: before
+        for stack in synthesize(example(name, STANDALONE)).values()
+        for address, before in find_dependencies(stack).items()
+    }
+    [group] = filter(GROUPS.match, graph)
+    core_nodes = set(filter(CORE_NODES.match, graph))
+    assert core_nodes
+    assert core_nodes <= graph[group]
+
+
+@pytest.mark.further
+def test_the_design_card_scales_from_three_to_ten_nodes(synthesize: Any) -> None:
+    stack = synthesize(DESIGN_CARD)["aws"]
+    [target] = resources(stack, "aws_appautoscaling_target")
+    assert (target["min_capacity"], target["max_capacity"]) == (0, 7)
+    [policy] = resources(stack, "aws_appautoscaling_policy")
+    tracking = policy["target_tracking_scaling_policy_configuration"]
+    *inputs, demand = tracking["customized_metric_specification"]["metrics"]
+    for node in ("node_1", "node_2", "node_3"):
+        assert node in {each["id"] for each in inputs}
+        assert node in demand["expression"]
+    assert_only_workers_are_standalone({"aws": stack})
+
+
+@pytest.mark.further
+@pytest.mark.parametrize("name", ["aws", "aws-ec2", "azure-vm", "oracle-vm"])
+def test_busy_core_nodes_add_workers(synthesize: Any, name: str) -> None:
+    """The autoscalers of the other compute types can measure only their own group."""
+    is_policy = re.compile(r"\w+(scaling_policy|autoscale_setting|scaling_configuration)\.").match
+    found = list_resources(synthesize(example(name, STANDALONE)))
+    [address] = filter(is_policy, found)
+    assert re.search(r"node-[1*]", json.dumps(found[address]))
+
+
+@every_compute_type
+def test_more_core_nodes_enable_no_workers(name: str) -> None:
     text = re.sub(r"(?m)^nodes = 3", "nodes = 5", example(name))
     [section] = load_config_text(text).sections.values()
     assert (section.core_nodes, section.max_nodes) == (5, 5)
 
 
+@pytest.mark.weekly(except_first=True)
+@pytest.mark.emulated
+@pytest.mark.parametrize("name", COMPUTE_TYPES)
+def test_one_line_gives_the_agent_to_the_workers_and_to_no_core_node(synthesize: Any, name: str) -> None:
+    text = example(name, STANDALONE)
+    config = load_config_text(text)
+    assert [section.max_nodes for section in config.sections.values()] == [10]
+    warned = [each.path for each in config.warnings if "worker" in str(each)]
+    assert warned == (["cloud.azure.min_nodes"] if name == "azure-vm" else [])
+    assert_only_workers_are_standalone(synthesize(text))
+
+
+@pytest.mark.emulated
+@pytest.mark.parametrize("name", LARGE)
+def test_workers_share_no_stored_or_frozen_supervisor(synthesize: Any, name: str) -> None:
+    random = Random(1)  # noqa: S311 - test data
+    values = (b64encode(random.randbytes(720)).decode() for _ in range(LARGE[name]))
+    variables = (f'environment.VALUE_{number} = "{value}"' for number, value in enumerate(values))
+    stacks = synthesize(example(name, STANDALONE, *variables))
+    assert re.search(r"download\.sh|-frozen|_programs_|supervisor-value", json.dumps(stacks))
+    assert_only_workers_are_standalone(stacks)
+
+
+def test_each_part_of_the_stored_supervisor_fits_into_a_secret() -> None:
+    source = supervisor_source(AetherCluster(name="shop", repairs=False, worker_mode="standalone"), "worker")
+    assert compressed_size(source) / len(source) * SOURCE_BYTES_PER_SECRET * 4 / 3 < 25_000
+
+
 @pytest.mark.further
-@every_compute_type
-def test_losing_the_workers_is_explained_and_changes_nothing_else(synthesize: Any, name: str) -> None:
-    """Up to 0.8.0, the default of `max_nodes` was 10. Programs use the workers' group, and other pods the pools."""
-    old, new = synthesize(example(name, "max_nodes = 10")), synthesize(example(name))
-    findings = [each for review in review_change(old, new).values() for each in review.findings]
-    assert not [each for each in findings if each.is_destructive or each.effect == "restart"]
-    assert sum("the file does not ask for them" in each.message for each in findings) == 1
-    assert not [each for review in review_change(new, new).values() for each in review.findings]
-
-    before, after = blocks(old), blocks(new)
-    for address in before.keys() - after.keys():
-        assert re.match(r"\w+_autoscal|\w+_disruption_budget|terraform_data.*worker", address)
-    for address in filter(re.compile(r"\w+_(node_pool|node_group|addon)\.").match, before):
-        assert after[address] == before[address]
+def test_no_service_sends_management_requests_to_a_worker(synthesize: Any) -> None:
+    stacks = synthesize(f'[cloud]\n{STANDALONE}\n[cloud.kubernetes]\nmanagement_cidrs = ["10.0.0.0/8"]')
+    pod = find_block(stacks, "kubernetes_deployment_v1")["spec"]["template"]
+    named = {each["name"]: each["container_port"] for each in pod["spec"]["container"][0]["port"]}
+    targets = [
+        port.get("target_port", port["port"])
+        for service in stacks["kubernetes-workload"]["resource"]["kubernetes_service_v1"].values()
+        if service["spec"]["selector"].items() <= pod["metadata"]["labels"].items()
+        for port in service["spec"]["port"]
+    ]
+    assert {named.get(each) if isinstance(each, str) else each for each in targets} == {8070, None}
 
 
-@pytest.mark.further
-@pytest.mark.parametrize("name", ["aws", "aws-ec2", "azure-vm", "oracle-vm"])
-def test_busy_core_nodes_add_only_workers_that_run_slices(synthesize: Any, name: str) -> None:
-    """The autoscalers of the other compute types can measure only their own group."""
+@pytest.mark.emulated
+def test_a_worker_in_our_node_pool_gets_its_own_vm_and_time_to_warm_up(synthesize: Any) -> None:
+    stacks = synthesize(example("gcp", STANDALONE))
+    pod = find_block(stacks, "kubernetes_deployment_v1")["spec"]["template"]["spec"]
+    [[rule]] = pod["affinity"]["pod_anti_affinity"].values()
+    assert rule["label_selector"] == {"match_labels": {"aether-cluster": "aether"}}
+    behavior = find_block(stacks, "kubernetes_horizontal_pod_autoscaler")["spec"]["behavior"]
+    assert behavior["scale_up"]["stabilization_window_seconds"] == 60
 
-    def watches_core_nodes(text: str) -> bool:
-        is_policy = re.compile(r"\w+(scaling_policy|autoscale_setting|scaling_configuration)\.").match
-        [policy] = (block for address, block in blocks(synthesize(text)).items() if is_policy(address))
-        return bool(re.search(r"node-[1*]", json.dumps(policy)))
 
-    own_build = example(name).replace("[cloud]\n", "[cloud]\nworkers_run_slices = true\n")
-    assert not watches_core_nodes(example(name, "max_nodes = 10"))
-    assert watches_core_nodes(own_build)
-    assert synthesize(own_build)[name.partition("-")[0]]["output"]["runtime"]["value"]["workers_run_slices"]
-    assert "only forward" not in str(load_config_text(own_build).warnings)
+@pytest.mark.emulated
+@pytest.mark.parametrize(
+    ("name", "rules"), [("aws", "aws_vpc_security_group_egress"), ("kubernetes", "kubernetes_network_policy")]
+)
+def test_the_manager_reaches_the_health_port(synthesize: Any, name: str, rules: str) -> None:
+    """The other clouds do not restrict its egress in the network, to which that port is open."""
+    blocks = list_blocks(synthesize(example(name, STANDALONE, MANAGER)))
+    assert any("8071" in str(blocks[each]) for each in blocks if re.match(rf"{rules}.*manager", each))
+
+
+@pytest.mark.emulated
+def test_no_cloud_replaces_a_worker_whose_management_api_is_busy(synthesize: Any) -> None:
+    template = find_block(
+        synthesize(example("gcp-vm", STANDALONE)), "google_compute_instance_template.nodes_w"
+    )
+    assert "--to-ports 8071" in template["metadata"]["user-data"]
+    scale_set = find_block(synthesize(example("azure-vm", STANDALONE)), "azurerm_linux_virtual_machine_scale")
+    assert "8071" in scale_set["extension"][0]["settings"]
+
+
+@pytest.mark.emulated
+@pytest.mark.parametrize(("nodes", "step"), [(3, 2), (7, 3)])
+def test_azure_watches_the_core_nodes_with_at_most_ten_rules(synthesize: Any, nodes: int, step: int) -> None:
+    text = example("azure-vm", STANDALONE).replace("\nnodes = 3", f"\nnodes = {nodes}")
+    [profile] = find_block(synthesize(text), "azurerm_monitor_autoscale_setting")["profile"]
+    actions = [
+        (each["scale_action"]["direction"], each["scale_action"]["cooldown"]) for each in profile["rule"]
+    ]
+    assert actions == [("Increase", "PT5M")] * 6 + [("Decrease", "PT5M")] * 4
+    surges = [each["scale_action"] for each in profile["rule"] if each["metric_trigger"]["threshold"] == 80]
+    assert {each["type"]: each["value"] for each in surges} == {"PercentChangeCount": 67, "ChangeCount": step}
+    assert profile["capacity"]["minimum"] == 0
+
+
+@pytest.mark.emulated
+def test_oracle_removes_a_worker_only_if_every_node_is_idle(synthesize: Any) -> None:
+    [policy] = find_block(synthesize(example("oracle-vm", STANDALONE)), "oci_autoscaling")["policies"]
+    grow, shrink = (each["metric"]["query"] for each in policy["rules"])
+    assert re.search(r"node-\*.*mean\(\) > 60$", grow)
+    assert re.search(r"node-\*.*max\(\) < 30$", shrink)
+
+
+@pytest.mark.emulated
+def test_a_new_oracle_autoscaler_starts_from_the_current_size(synthesize: Any) -> None:
+    autoscaler = find_block(synthesize(example("oracle-vm", STANDALONE)), "oci_autoscaling")
+    [policy] = autoscaler["policies"]
+    assert re.search(
+        r"min\(max\(data\.oci_core_instance_pool\.\S+\.size, 0\), 7\)}", policy["capacity"]["initial"]
+    )
+    assert autoscaler["lifecycle"]["ignore_changes"] == ["policies[0].capacity[0].initial"]
+    assert [each["action"]["value"] for each in policy["rules"]] == [2, -1]
+
+
+@pytest.mark.emulated
+def test_ec2_waits_for_a_new_worker_and_replaces_none_that_leaves_the_load_balancer(synthesize: Any) -> None:
+    stacks = synthesize(example("aws-ec2", STANDALONE))
+    group = find_block(stacks, "aws_autoscaling_group")
+    assert group["instance_refresh"]["preferences"]["instance_warmup"] == "900"
+    assert group["health_check_type"] == "EC2"
+    assert "set-instance-health" in find_block(stacks, "aws_launch_template")["user_data"]
+    assert "autoscaling:SetInstanceHealth" in json.dumps(stacks)
+
+
+def test_the_argument_alone_gives_a_cluster_that_scales(tmp_path: Path) -> None:
+    stack = TeamStack(App(outdir=str(tmp_path)), "shop", "kubernetes", "AetherWorkload")
+    cluster = stack.add_cluster("orders", worker_mode="standalone", max_nodes=None).cluster
+    assert (cluster.has_workers, cluster.min_nodes, cluster.max_nodes) == (True, 3, 10)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ({"worker_mode": "alone"}, "worker_mode.*standalone"),
+        ({"image": "ghcr.io/pragmaticalabs/aether-node:1.0.0-rc4"}, "workers need Aether 1.0.0-alpha"),
+        ({"cluster": AetherCluster(name="orders")}, "contradicts cluster="),
+    ],
+)
+def test_a_construct_rejects_the_mode(tmp_path: Path, arguments: dict[str, Any], message: str) -> None:
+    stack = TeamStack(App(outdir=str(tmp_path)), "shop", "kubernetes", "AetherWorkload")
+    with pytest.raises(ValueError, match=message):
+        stack.add_cluster("orders", max_nodes=None, **{"worker_mode": "standalone", **arguments})
 
 
 @pytest.mark.parametrize(
@@ -119,7 +357,7 @@ def test_busy_core_nodes_add_only_workers_that_run_slices(synthesize: Any, name:
     [
         ("[cloud.kubernetes]", "65s"),
         ("cloud.aws.idle_timeout_seconds = 300", "305s"),
-        (example("azure", "idle_timeout_seconds = 250"), "305s"),
+        (example("azure").replace("[cloud.azure]\n", "[cloud.azure]\nidle_timeout_seconds = 250\n"), "305s"),
         ('app-http.forward_timeout = "9s"\n[cloud.aws]', "9s"),
         ("app-http.forward_timeout_ms = 9000\n[cloud.aws]", None),
     ],

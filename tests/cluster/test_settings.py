@@ -22,7 +22,7 @@ from aether_infra.config.java_options import check_java_options
         ({"name": "Orders"}, "name must be 1 to 20 lower-case letters"),
         ({"core_nodes": 4}, "core_nodes must be 3, 5 or 7; got 4"),
         ({"min_nodes": 2}, "min_nodes must be at least core_nodes"),
-        ({"max_nodes": 10, "release": RELEASES[0]}, r"Aether 0\.8 has core nodes only: max_nodes must be 3"),
+        ({"max_nodes": 10, "release": RELEASES[-1]}, r"workers need Aether 1\.0\.0-alpha"),
     ],
 )
 def test_invalid_clusters_are_rejected(arguments: dict[str, Any], message: str) -> None:
@@ -71,8 +71,8 @@ def test_every_node_knows_all_core_nodes() -> None:
 @pytest.mark.parametrize(
     ("version", "release"),
     [
-        ("0.8.1", "0.8"),
-        ("0.25.0", "1.0-alpha"),
+        ("0.8.1", None),
+        ("0.25.0", None),
         ("1.0.0-alpha", "1.0-alpha"),
         ("1.0-rc1-candidate", "1.0-alpha"),
         ("1.0.0-rc1-candidate", "1.0-alpha"),
@@ -95,7 +95,7 @@ def test_release_of_a_version(version: str, release: str | None) -> None:
 @pytest.mark.parametrize(
     ("image", "release"),
     [
-        ("ghcr.io/siy/aether-node:latest", "0.8"),
+        ("ghcr.io/siy/aether-node:latest", None),
         ("ghcr.io/pragmaticalabs/aether-node:1.0.0-rc3@sha256:0123", "1.0-rc3"),
         ("ghcr.io/pragmaticalabs/aether-node@sha256:0123", None),
         ("example.com/orders:1.0.0", None),

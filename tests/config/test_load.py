@@ -63,11 +63,11 @@ def test_loading_needs_no_cdktf_and_no_cloud_sdk() -> None:
         ("", "spot = true", (3, 3, 10)),
         ("", "[cloud.scaling]\ncpu_target_percent = 60", (3, 3, 10)),
         ("", '[cloud.manager]\nenabled = true\nimage = "manager:1"', (3, 3, 10)),
-        ("", "[cloud]\nworkers_run_slices = true", (3, 3, 10)),
+        ("", '[cloud]\nworker_mode = "standalone"', (3, 3, 10)),
         ("", "min_nodes = 6", (5, 6, 10)),
         ("", "min_nodes = 12", (7, 12, 12)),
         ("nodes = 3", "max_nodes = 3", (3, 3, 3)),
-        ('version = "0.8.1"', "", (3, 3, 3)),
+        ('version = "1.0.0-rc4"', "", (3, 3, 3)),
     ],
 )
 def test_node_counts_default_from_each_other(cluster: str, aws: str, expected: tuple[int, int, int]) -> None:
@@ -108,8 +108,8 @@ def test_node_settings_exclude_cloud_and_keep_their_environment_references() -> 
 
 def test_health_check_paths_override_the_release_unless_no_release_serves_them() -> None:
     health = '[cloud.health]\nliveness_path = "/health"\nreadiness_path = "/custom"\n'
-    release = load_config_text(f'cluster.version = "0.8.1"\n{health}[cloud.aws]').release
-    assert (release.liveness_path, release.readiness_path) == ("/api/health", "/custom")
+    release = load_config_text(f"{health}[cloud.aws]").release
+    assert (release.liveness_path, release.readiness_path) == ("/health/live", "/custom")
 
 
 def test_messages_redact_environment_values() -> None:
@@ -128,10 +128,13 @@ def test_messages_redact_the_items_of_a_list_from_the_environment(value: str) ->
     assert "hunter2" not in str(caught.value)
 
 
-def test_warns_about_a_secret_that_the_scripts_overwrite() -> None:
+def test_rejects_a_secret_that_the_scripts_would_overwrite() -> None:
     arn = "arn:aws:ssm:us-west-2:123456789012:parameter/x"
-    config = load_config_text(f'cloud = {{ aws = {{}}, secrets = {{ PATH = "{arn}", LICENSE = "{arn}" }} }}')
-    assert [each.path for each in config.warnings if "overwritten" in each.message] == ["cloud.secrets.PATH"]
+    text = f'cloud = {{ aws = {{}}, secrets = {{ PATH = "{arn}", AETHER_API_KEY = "{arn}" }} }}'
+    with pytest.raises(ConfigError) as caught:
+        load_config_text(text)
+    assert [each.path for each in caught.value.problems] == ["cloud.secrets.PATH"]
+    load_config_text(text.replace("PATH", "LICENSE"))
 
 
 def test_warns_about_placeholder_values() -> None:

@@ -46,7 +46,8 @@ def test_only_the_examples_with_a_public_tcp_load_balancer_warn() -> None:
 def test_a_file_and_a_construct_warn_alike(image, service_type, cidr, warns):
     table = f'service_type = "{service_type}"\nallowed_cidrs = ["{cidr}"]'
     config = load_config_text(f'cloud.image = "{image}"\n[cloud.kubernetes]\n{table}')
-    workload = TeamStack(App(), "shop", "kubernetes", "AetherWorkload").add_cluster("orders", image=image)
+    stack = TeamStack(App(), "shop", "kubernetes", "AetherWorkload")
+    workload = stack.add_cluster("orders", image=image, max_nodes=None)
     workload.expose("application", [cidr], type=service_type)
     assert mentions_netty(config.warnings) == mentions_netty(annotations(workload)) == warns
 

@@ -17,10 +17,12 @@ from aether_infra.clouds import load_config_text
 from aether_infra.errors import ConfigError
 from aether_infra.gcp.config import GcpConfig
 from aether_infra.gcp.constructs.encryption import AGENTS
+from aether_infra.gcp.constructs.load_balancer import PROXY_CIDRS
 from aether_infra.gcp.machine_types import disk_type
 from aether_infra.review.predict import predict_plans
 from aether_infra.synth import render_stacks
 from aether_infra.terraform.replacement import UNIQUE_SUFFIX
+from configs import CONFIGS, with_workers
 
 ROOT = Path(__file__).parents[2]
 Synthesize = Callable[[str | Path], dict[str, Any]]
@@ -37,7 +39,7 @@ management_cidrs = ["10.50.0.0/16"]
 
 @pytest.mark.further
 def test_the_firewall_allows_only_nodes_and_the_listed_ranges(synthesize: Synthesize) -> None:
-    stack = synthesize(VM)["gcp"]
+    stack = synthesize(with_workers(VM))["gcp"]
     rules = {
         rule["name"].removeprefix("aether-from-"): rule
         for rule in resources(stack, "google_compute_firewall")
@@ -59,6 +61,28 @@ def test_the_firewall_allows_only_nodes_and_the_listed_ranges(synthesize: Synthe
     assert rules["nodes"]["source_service_accounts"] == rules["nodes"]["target_service_accounts"]
     (template, _) = resources(stack, "google_compute_instance_template")
     assert template["network_interface"][0].keys() == {"subnetwork"}  # no public address
+
+
+@pytest.mark.further
+def test_googles_proxies_cannot_reach_the_management_port_of_a_pod(synthesize: Synthesize) -> None:
+    stacks = synthesize(CONFIGS["gcp"])
+    firewall = {
+        port
+        for rule in resources(stacks["gcp"], "google_compute_firewall")
+        if set(PROXY_CIDRS) & set(rule.get("source_ranges", ()))
+        for allowed in rule["allow"]
+        for port in allowed["ports"]
+    }
+    policies = {
+        str(allowed["port"])
+        for policy in resources(stacks["gcp-workload"], "kubernetes_network_policy_v1")
+        for rule in policy["spec"].get("ingress", ())
+        if any(cidr in json.dumps(rule) for cidr in PROXY_CIDRS)
+        for allowed in rule["ports"]
+    }
+    assert "8071" in firewall
+    assert "8080" not in firewall
+    assert policies == {"8070", "8071"}
 
 
 @pytest.mark.further
@@ -92,9 +116,9 @@ def test_the_health_check_changes_only_after_all_vms_are_updated(
     synthesize: Synthesize,
     public: bool,  # noqa: FBT001
 ) -> None:
-    """Google serves no traffic if no VM is healthy, and VMs from version 0.1.0 do not listen on the health port."""
+    """Google serves no traffic if no VM is healthy."""
     config = VM if public else f'{VM}allowed_cidrs = ["10.0.0.0/8"]'
-    stack = synthesize(config)["gcp"]["resource"]
+    stack = synthesize(with_workers(config))["gcp"]["resource"]
     checks = stack["google_compute_health_check"] | stack.get("google_compute_region_health_check", {})
     (check,) = (name for name, each in checks.items() if each["http_health_check"]["port"] == 8071)
     assert checks[check]["http_health_check"]["request_path"] == "/serving"

@@ -70,7 +70,9 @@ def test_the_network_policy_limits_ingress_and_egress(document: Document) -> Non
     spec = find(document, "network_policy_v1")["spec"]
     sources = [{"pod_selector": {}}, {"ip_block": {"cidr": "10.0.0.0/8"}}]
     assert spec["ingress"] == [{"from": sources, "ports": [{"port": "8081"}]}]
-    assert [rule["ports"] for rule in spec["egress"] if "to" in rule] == [[{"port": "8080"}]]
+    assert [rule["ports"] for rule in spec["egress"] if "to" in rule] == [
+        [{"port": "8080"}, {"port": "8071"}]
+    ]
 
 
 def test_the_manager_replaces_the_autoscaler(document: Document) -> None:

@@ -37,7 +37,7 @@ def test_only_clients_reach_the_tunnel(arguments: Any, tunnel: list[int]) -> Non
     assert list_ports(policies["nodes"]["ingress"])[1:4] == [[8070, *tunnel], [8080, *tunnel], [8071]]
     assert list_ports(policies["from-gateway"]["ingress"]) == [[8070, *tunnel]]
     assert list_ports(policies["application"]["ingress"]) == [[8070]]
-    assert [8080, *tunnel] in list_ports(policies["manager"]["egress"])
+    assert [8080, *tunnel, 8071] in list_ports(policies["manager"]["egress"])
     assert ("linkerd.io/control-plane" in str(policies["manager"]["egress"])) == (4143 in tunnel)
     for name in ("nodes", "manager"):
         assert ("169.254.7.127/32" in str(policies[name]["ingress"])) == (15008 in tunnel)

@@ -122,8 +122,8 @@ def test_no_change_replaces_the_stateful_set() -> None:
     before, after = (
         find(document, "stateful_set_v1", "aether-node")
         for document in (
-            declare(tags={"team": "a"}, volume_gib=20),
-            declare(tags={"team": "b"}, volume_gib=50, storage_class="fast", heap_mib=4096, max_nodes=5),
+            declare(tags={"team": "a"}, data_volume_gib=20),
+            declare(tags={"team": "b"}, data_volume_gib=50, storage_class="fast", heap_mib=4096, max_nodes=5),
         )
     )
     for name in ("service_name", "selector", "pod_management_policy"):

@@ -15,7 +15,7 @@ db = db_instance.DbInstance(
     vpc_security_group_ids=[SecurityGroup(stack, "db-access", name="db", vpc_id=network.vpc_id).id])
 balancer = LoadBalancer(
     stack, "lb", name="orders", network=network, public=True, idle_timeout_seconds=120,
-    web_acl_arn="arn:aws:wafv2:eu-west-1:123456789012:regional/webacl/shop/6f1b0a52-1c3d-4e5f-8a9b-0c1d2e3f4a5b")
+    waf_acl_arn="arn:aws:wafv2:eu-west-1:123456789012:regional/webacl/shop/6f1b0a52-1c3d-4e5f-8a9b-0c1d2e3f4a5b")
 aether = FargateCluster(
     stack, "orders", image="ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha", max_nodes=6,
     load_balancer=balancer, allowed_cidrs=["0.0.0.0/0"],

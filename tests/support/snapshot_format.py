@@ -25,7 +25,6 @@ from aether_infra.cluster.releases import RELEASES
 from aether_infra.cluster.repairs import AGENT, ARCHIVES, SERVICE, digest_archive, embed_repairs
 from aether_infra.cluster.scripts import strip_comments, strip_python_comments
 from aether_infra.cluster.start_command import supervisor_source
-from aether_infra.cluster.supervisor import ROLE_SCRIPTS
 from aether_infra.compat.frozen_scripts import PREVIOUS, read_frozen_scripts
 from aether_infra.digitalocean.constructs.user_data import exchange_script
 from aether_infra.export.script_files import SUPERVISOR_MARK
@@ -44,11 +43,11 @@ def _digest(text: str) -> str:
 def _supervisors() -> dict[str, str]:
     """Map each supervisor to a placeholder. The diff of its source shows a reviewer what changes."""
     found = {}
-    for release, limit, role, is_pod in product(RELEASES, (None, 1), (*ROLE_SCRIPTS, None), (True, False)):
+    for release, limit, is_pod in product(RELEASES, (None, 1), (True, False)):
         cluster = AetherCluster(name="aether", release=release, max_concurrent_requests=limit, repairs=False)
         purpose = "with HAProxy" if limit else f"for the API of Aether {release.dialect.name}"
-        source = supervisor_source(cluster, role, on_kubernetes=is_pod)
-        found[source] = f"<supervisor of {role or 'all'} nodes, {purpose}>"
+        source = supervisor_source(cluster, on_kubernetes=is_pod)
+        found[source] = f"<supervisor of core nodes, {purpose}>"
     for limit in (None, 1):
         cluster = AetherCluster(
             name="aether", worker_mode="standalone", max_concurrent_requests=limit, repairs=False

@@ -118,8 +118,11 @@ def test_no_other_argument_can_set_the_variables(argument: str, variable: str) -
     ("cause", "message", "remedy"),
     [
         ({"repairs": False}, "which `repairs` turns off: remove one of the two", {"repairs": None}),
-        ({"image": IMAGE.replace("1.0.0-alpha", "0.25.0")}, "or use Aether 1.0.0-alpha", {"image": IMAGE}),
-        ({"image": IMAGE.replace("alpha", "rc3")}, "the nodes run 1.0.0-rc3", {"image": IMAGE}),
+        (
+            {"image": IMAGE.replace("alpha", "rc3")},
+            "run 1.0-rc3: .* or use Aether 1.0.0-alpha",
+            {"image": IMAGE},
+        ),
     ],
 )
 def test_needs_the_repairs(name: str, cause: dict[str, Any], message: str, remedy: dict[str, Any]) -> None:
@@ -137,15 +140,6 @@ def test_a_file_for_droplets_can_follow_the_remedy() -> None:
     keys_of_droplets = dict.fromkeys(("ssh_key_ids", "cloud.secrets"), ABSENT)
     stacks = Example("digitalocean-vm").render(KEYS | keys_of_droplets | {"compute": "doks"})
     assert all(value in json.dumps(stacks) for value in VARIABLES.values())
-
-
-@pytest.mark.further
-def test_warns_of_forwarding_workers_in_the_terms_of_arguments() -> None:
-    warning = "public_routes: does not apply to forwarding workers"
-    assert f"{warning}, which keep these routes closed" in list_warnings(add_workload(**LISTS))
-    assert "(set worker_mode='standalone', or run no workers)" in list_warnings(add_workload(**LISTS))
-    assert warning not in list_warnings(add_workload(**LISTS, worker_mode="standalone"))
-    assert warning not in list_warnings(add_workload(**LISTS, max_nodes=None))
 
 
 @pytest.mark.further

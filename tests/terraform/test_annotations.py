@@ -112,14 +112,13 @@ def test_a_tag_after_a_reference_is_checked() -> None:
 def test_each_warning_reaches_the_manifest_once(tmp_path: Path) -> None:
     app = App(outdir=str(tmp_path))
     stack = TeamStack(app, "shop", "kubernetes", "AetherWorkload")
-    workload = stack.add_cluster("orders", image=f"{OFFICIAL}:1.0.0-rc3")
+    workload = stack.add_cluster("orders", image=f"{OFFICIAL}:1.0.0-rc3", max_nodes=None)
     workload.expose("management", ["0.0.0.0/0"])
     AetherWorkload(stack, "twin", image=workload.image, cluster=workload.cluster, namespace="twin")
     app.synth()
     annotations = json.loads((tmp_path / "manifest.json").read_text("utf-8"))["stacks"]["shop"]["annotations"]
     names = [each["message"].partition(":")[0] for each in annotations]
-    assert names == ["image", "max_nodes", "management_cidrs", "management_cidrs"]
-    assert "pass core_nodes=5" in annotations[1]["message"]
+    assert names == ["image", "management_cidrs", "management_cidrs"]
 
 
 @pytest.mark.emulated

@@ -61,7 +61,7 @@ def test_an_override_keeps_its_blocks_and_ours(ours, form, is_first, tmp_path):
     assert render(stack) == {kind: [*blocks, OWN[kind]] for kind, blocks in render(plain).items()}
 
 
-@pytest.mark.parametrize("ours", ["moved", "renamed", "protected", "guarded"])
+@pytest.mark.parametrize("ours", ["moved", "renamed", "protected"])
 def test_an_element_can_have_a_single_block_of_a_kind_that_we_do_not_render(ours, tmp_path):
     stack = TerraformStack(App(outdir=str(tmp_path)), "shop")
     OwnElement(stack, "own").blocks = {"removed": OWN["removed"]}

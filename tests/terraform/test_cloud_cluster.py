@@ -160,9 +160,9 @@ def test_a_heap_that_does_not_fit_is_rejected(cloud: str, class_name: str, size:
 
 @pytest.mark.further
 def test_a_default_heap_that_does_not_fit_is_only_a_warning() -> None:
-    """Version 0.5.0 accepted this, and the nodes run while their applications are small."""
+    """The nodes run while their applications are small."""
     stack = TeamStack(App(), "shop", "aws", "FargateCluster")
-    nodes = stack.add_cluster("orders", cpu_units=512, memory_mib=1024)
+    nodes = stack.add_cluster("orders", cpu=512, memory_mib=1024)
     assert any("lower heap_mib to 512" in str(each.data) for each in nodes.node.metadata)
 
 

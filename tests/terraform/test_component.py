@@ -53,8 +53,8 @@ def stack(tmp_path: Path) -> TerraformStack:
             "core_nodes=3 contradicts",
         ),
         ({"cpu": 3, "role_path": "x", "heap_mib": 2}, "heap_mib must .*\nrole_path must .*\ncpu must"),
-        ({"cpu_units": "512"}, "cpu_units must be an integer"),
-        ({"cpu_units": 512, "cpu": 1024}, "cpu is also passed under its former name"),
+        ({"cpu": "512"}, "cpu must be an integer"),
+        ({"secrets": {"PATH": SECRET}}, "secrets must not set PATH"),
         ({"load_balancer": "arn"}, "pass load_balancer=ExistingLoadBalancer"),
         ({"heap_mib": 2}, "heap_mib must be at least 64; got 2"),
         ({"java_options": "-Xmx4g"}, "java_options: .*use heap_mib="),
@@ -86,11 +86,6 @@ def test_none_selects_the_default_unless_it_has_a_meaning(stack: TerraformStack)
     nodes = FargateCluster(stack, "orders", image=IMAGE, max_nodes=4, **arguments)
     assert (nodes.protect, nodes.cpu_units, nodes.cluster.core_nodes) == (True, 1024, 3)
     assert nodes.manager_settings["keep_autoscaler"], "scaling=None leaves the workers to the manager"
-
-
-@pytest.mark.further
-def test_an_argument_keeps_its_former_name(stack: TerraformStack) -> None:
-    assert FargateCluster(stack, "orders", image=IMAGE, cpu_units=512).cpu_units == 512
 
 
 @pytest.mark.further

@@ -59,10 +59,12 @@ def _check_release(config: AetherConfig) -> Iterator[Problem]:
 
 @rule
 def _check_oldest_release(config: AetherConfig) -> Iterator[Problem]:
+    old_version = explain_unsupported(version=config.cluster.version or "")
+    hint = "also remove cluster.version" if old_version else ""
     if reason := explain_unsupported(image=config.cloud.image or ""):
-        yield Problem("cloud.image", reason)
-    elif reason := explain_unsupported(version=config.cluster.version or ""):
-        yield Problem("cluster.version", reason)
+        yield Problem("cloud.image", reason, hint)
+    elif old_version:
+        yield Problem("cluster.version", old_version, hint)
 
 
 @rule
@@ -73,8 +75,11 @@ def _check_workers(config: AetherConfig) -> Iterator[Problem]:
         has_limit = section.has_key("max_nodes") and section.max_nodes > section.core_nodes
         is_enabled = section.max_nodes > section.core_nodes or config.cloud.worker_mode
         paths = [section.workers_key if is_enabled else "", section.path("max_nodes") if has_limit else ""]
-        hint = f"remove it. To add capacity, {advise_scaling(section.core_nodes, config.release.dialect)}"
-        yield from (Problem(path, f"enables workers, but {reason}", hint) for path in paths if path)
+        advice = advise_scaling(section.core_nodes, config.release.dialect)
+        for path in filter(None, paths):
+            # Removing `min_nodes` could also remove core nodes, whose number defaults from it.
+            step = f"set it to {section.core_nodes}" if path == section.path("min_nodes") else "remove it"
+            yield Problem(path, f"enables workers, but {reason}", f"{step}. To add capacity, {advice}")
 
 
 @rule

@@ -147,15 +147,18 @@ def set_conditions(google: str, **conditions: object) -> set[str]:
 
 
 def read_items(url: str) -> Any:
-    return httpx.get(url, timeout=60).json()["items"]
+    return httpx.get(url, timeout=60).json().get("items", [])
 
 
 @pytest.mark.weekly
-def test_the_group_is_emptied_without_worker_settings(
+def test_the_group_is_deleted_without_worker_settings(
     apply: Callable[[str], None], google: str, tmp_path: Path
 ) -> None:
-    groups = f"{google}/compute/v1/projects/my-project/regions/us-central1/instanceGroupManagers"
-    for keys, size in (("max_nodes = 10", 1), ("", 0)):
+    compute = f"{google}/compute/v1/projects/my-project"
+    for keys, sizes in (("max_nodes = 10", [1]), ("", [])):
         apply(f'[cloud.gcp]\ncompute = "vm"\nproject = "my-project"\n{keys}')
-        assert [each["targetSize"] for each in read_items(groups)] == [size]
+        groups = read_items(f"{compute}/regions/us-central1/instanceGroupManagers")
+        assert [each["targetSize"] for each in groups] == sizes
+        (service,) = read_items(f"{compute}/global/backendServices")
+        assert len(service["backends"]) == 3 + len(sizes)
     assert_unchanged(tmp_path)

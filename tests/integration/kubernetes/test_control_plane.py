@@ -133,7 +133,8 @@ def test_the_manager_role_permits_every_call_it_makes(
 
 @pytest.mark.parametrize("namespace", ["system", "system-apps"])
 def test_priority_class_names_avoid_the_reserved_prefix(api: dynamic.DynamicClient, namespace: str) -> None:
-    stack = synthesized_stacks(f'[cloud.kubernetes]\nnamespace = "{namespace}"')["kubernetes-workload"]
+    text = f'[cloud.kubernetes]\nnamespace = "{namespace}"\nmax_nodes = 4'
+    stack = synthesized_stacks(text)["kubernetes-workload"]
     core, worker = (each for each in manifests(stack) if each["kind"] == "PriorityClass")
     for manifest in (core, worker):
         create(api, manifest, dry_run="All")

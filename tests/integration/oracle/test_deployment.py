@@ -116,13 +116,13 @@ def test_port_80_serves_before_port_443_closes_and_a_failure_has_a_way_back(
 
 
 @pytest.mark.weekly
-def test_the_pool_is_emptied_without_worker_settings(
+def test_the_pool_is_deleted_without_worker_settings(
     api: OracleApi, deployment: Deployment, synthesize: Synthesize
 ) -> None:
     api.add_existing(VM)
-    for keys, size in (("min_nodes = 4", 1), ("", 0)):
+    for keys, sizes in (("min_nodes = 4", [1]), ("", [])):
         deployment.apply(synthesize(VM.replace("max_nodes = 8", keys))["oracle"])
-        assert [each["size"] for key, each in api.resources.items() if ".instancepool." in key] == [size]
+        assert [each["size"] for key, each in api.resources.items() if ".instancepool." in key] == sizes
     deployment.assert_unchanged()
 
 

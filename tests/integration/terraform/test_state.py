@@ -18,10 +18,9 @@ def test_terraform_rejects_the_state_of_another_cluster(
     run_terraform: Any, tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     def run(cluster: str, *command: str) -> str:
-        # Protection is off because its legacy state guard needs the cloud's provider.
         text = f"""
             cluster.name = "{cluster}"
-            cloud = {{ aws = {{}}, protect = false, state = {{ path = "{tmp_path}/state" }} }}
+            cloud = {{ aws = {{}}, state = {{ path = "{tmp_path}/state" }} }}
         """
         app = App(outdir=str(tmp_path))
         ClusterStack(app, "aws", load_config_text(text), AwsConfig)

@@ -72,7 +72,7 @@ def lists_on_digitalocean(stack: Stack) -> None:
     shared: Any = {name: stack.strings(name) for name in ("allowed_cidrs", "management_cidrs")}
     shared |= {"image": IMAGE, "droplet_size": stack.string("size")}
     digitalocean.DoksCluster(stack, "orders", **shared)
-    digitalocean.VmCluster(stack, "billing", ssh_keys=stack.strings("keys"), **shared)
+    digitalocean.VmCluster(stack, "billing", ssh_key_ids=stack.strings("keys"), **shared)
 
 
 PROGRAMS = [

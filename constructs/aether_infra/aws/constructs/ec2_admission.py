@@ -1,4 +1,4 @@
-"""Makes an instance refresh keep a standalone worker on EC2 unless its successor serves.
+"""Makes an instance refresh keep a worker on EC2 unless its successor serves.
 
 A new worker that does not serve becomes unhealthy before the refresh's warm-up ends. The load balancer's health check
 would also replace a worker that has left it on purpose, and a lifecycle hook would need more permissions to deploy.

@@ -113,7 +113,7 @@ class Alarms(Component):
         self._add("majority-lost", message, quorum, 3, metric_query=_count_running(core_metrics, targets))
 
     def _add_unhealthy_alarm(self, core_metrics: Mapping[str, Metric], targets: Metric | None) -> None:
-        """Notice core nodes that run without a quorum. Standalone workers hide those from the other alarms."""
+        """Notice core nodes that run without a quorum. Workers hide those from the other alarms."""
         quorum = self.cluster.quorum
         # On EKS, the targets are instances, and each one without a node is unhealthy.
         if all("FullPodName" in each.dimensions for each in core_metrics.values()):
@@ -319,7 +319,7 @@ def _count_reporting(node_ids: Iterable[str], *corrections: str) -> str:
 
 def _average(node_ids: Iterable[str]) -> str:
     """An expression for the average of the metrics that have a value."""
-    # `AVG` counts a missing value as 0, such as that of a group without workers. Source:
+    # `AVG` counts a missing value as 0, such as that of a stopped node. Source:
     # https://docs.aws.amazon.com/AmazonCloudWatch/latest/monitoring/using-metric-math.html (as of 2026-12).
     return f"SUM(METRICS())/{_count_reporting(node_ids)}"
 

@@ -65,7 +65,7 @@ class AwsWorkload(WorkloadStack[AwsConfig]):
                 cluster_name=self.cluster.name,
                 region=aws.region,
                 # A fixed-size cluster works without the autoscaler, even in a VPC that cannot pull its image.
-                wait=bool(self.cluster.max_workers) and aws.can_pull_autoscaler,
+                wait=self.cluster.has_workers and aws.can_pull_autoscaler,
             )
         self.add_manager(self.workload)
 

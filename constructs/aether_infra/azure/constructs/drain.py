@@ -1,4 +1,4 @@
-"""Drains a standalone worker before a scale-in, which does not reliably shut down the VM's operating system.
+"""Drains a worker before a scale-in, which does not reliably shut down the VM's operating system.
 
 Sources, as of 2026-12: https://github.com/MicrosoftDocs/azure-docs/issues/46939 and
 https://learn.microsoft.com/en-us/azure/virtual-machine-scale-sets/virtual-machine-scale-sets-terminate-notification

@@ -53,7 +53,7 @@ def plan_node_pools(
     """
     cluster = owner.cluster
     sizes = {SYSTEM_POOL: (system_size, system_size), NODE_POOL: (cluster.min_nodes, cluster.node_limit)}
-    if spot and cluster.max_workers:
+    if spot and cluster.has_workers:
         # The on-demand pool keeps room for the workers, so that they can move between the two pools.
         sizes[NODE_POOL] = (cluster.core_nodes, cluster.node_limit)
         sizes[SPOT_POOL] = (cluster.min_workers, cluster.max_workers)

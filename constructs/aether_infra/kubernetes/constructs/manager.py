@@ -200,8 +200,7 @@ class Manager(ManagerConstruct):
         """Allow ingress to the API, and egress to DNS, the nodes and the Kubernetes API."""
         callers = [{"pod_selector": {}}, *({"ip_block": {"cidr": cidr}} for cidr in self._allowed_cidrs)]
         nodes = {"pod_selector": {"match_labels": node_labels(cluster.name)}}
-        node_ports = mesh.list_ports(cluster.ports.management)
-        node_ports.append({"port": str(cluster.ports.health)})
+        node_ports = [*mesh.list_ports(cluster.ports.management), {"port": str(cluster.ports.health)}]
         return self._add(
             "network-policy",
             "network_policy_v1",

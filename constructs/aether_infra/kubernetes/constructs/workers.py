@@ -24,7 +24,7 @@ from aether_infra.kubernetes.names import (
 from aether_infra.terraform.builtin import DataResource, resource_address
 
 WARM_UP_SECONDS: Final = 60
-"""A new standalone worker compiles its applications for about this long, which must not add further workers."""
+"""A new worker compiles its applications for about this long, which must not add further workers."""
 
 
 def add_workers(
