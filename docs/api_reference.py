@@ -11,7 +11,6 @@ import attrs
 from sphinx.util.inspect import stringify_signature
 
 from aether_infra.cluster.cluster import HEAP_PLACEHOLDER
-from aether_infra.compat.deprecated import Renamed
 
 INTERNAL = """
 add_protection admits_only_own_workers aether_cluster allows_other_keys check_command claim_name cloud_config
@@ -124,7 +123,6 @@ def keep_first_line(_: Any, what: str, __: str, ___: Any, ____: Any, lines: list
 
 
 def skip_member(_: Any, __: str, name: str, found: Any, *___: Any) -> bool | None:
-    """Leave out internal and deprecated members, and methods that only explain why they are unsupported."""
-    text = inspect.getdoc(found) or ""
-    is_hidden = isinstance(found, Renamed) or text.startswith("Deprecated") or "ValueError: always" in text
+    """Leave out internal members, and methods that only explain why they are unsupported."""
+    is_hidden = "ValueError: always" in (inspect.getdoc(found) or "")
     return True if is_hidden or name in INTERNAL else None
