@@ -1,31 +1,38 @@
-"""Compiles the classes that the package ships. It needs JDK 25, and none of Aether's files."""
+"""Compiles the JARs that the package ships. It needs JDK 25, and none of Aether's files."""
 
 # ruff: noqa: INP001 - a script, not a package
 
 from __future__ import annotations
 
-import gzip
 import os
 import re
 import shutil
 import subprocess
 import sys
 import tempfile
+import zipfile
+from collections.abc import Callable
+from hashlib import sha256
 from pathlib import Path
 
-from aether_infra.cluster.java import REPAIR_AGENT, SERVICE_REPAIRS, WEB_REPAIRS, pack_agent, pack_jar
-from aether_infra.cluster.protocol import COPY_PATTERN, REQUEST_GRACE_SECONDS
+from attrs import frozen
 
-SOURCES = Path(__file__).parents[1] / "constructs/aether_infra/cluster/java"
+from aether_infra.bundle.archive import REPAIRS_JAR
+from aether_infra.cluster.protocol import COPY_PATTERN, REQUEST_GRACE_SECONDS
+from aether_infra.dev.launch import DEV_JAR
+
+SOURCES = REPAIRS_JAR.with_name("java")
+DEV_SOURCES = DEV_JAR.with_name("java")
 PINNED_JDK = Path(__file__).parents[1] / ".venv/jdk/lib/jvm"
 """Where `.ci/run` installs the JDK whose output the shipped classes must equal."""
-ARCHIVES = (REPAIR_AGENT, WEB_REPAIRS, SERVICE_REPAIRS)
 PARTS = ("repairs", "web", "events", "service")
 """The directories of the repairs. Each may use the classes of those before it."""
 JAVA_VERSION = "25"
 OLDEST_JAVA_VERSION = "17"
-# Without line numbers, a new comment changes no class, and so restarts no node.
-OPTIONS = ("-g:none", "-proc:none", "-implicit:none", "-Xlint:all", "-Werror")
+OPTIONS = ("-g:source,lines", "-proc:none", "-implicit:none", "-Xlint:all", "-Werror")
+MANIFEST = "META-INF/MANIFEST.MF"
+SOURCE_DIGEST = "META-INF/sources.sha256"
+"""The entry that ties a JAR to its sources, so that a test notices an outdated JAR without a JDK."""
 PROTOCOL = f"""
 package protocol;
 public interface Protocol {{
@@ -63,84 +70,82 @@ def write_declarations(directory: Path, part: str = "repairs") -> None:
             (parent / f"{name}.java").write_text(f"package {package};\n{imports}{source}")
 
 
-def compile_classes(jdk: Path, directory: Path) -> None:
-    """Write the class of each source to a directory."""
+def run_javac(jdk: Path, sources: Path, classes: Path, *options: str, release: str = JAVA_VERSION) -> None:
+    """Compile the sources of one directory. They may use the classes that have been compiled before."""
+    command = [
+        jdk / "bin/javac",
+        *OPTIONS,
+        *options,
+        "--release",
+        release,
+        "--class-path",
+        classes,
+        "-d",
+        classes,
+    ]
+    subprocess.run([*command, *sorted(sources.glob("*.java"))], check=True, timeout=300)  # noqa: S603 - our sources
 
-    def run_javac(sources: Path, *options: str) -> None:
-        command = [jdk / "bin/javac", *OPTIONS, *options, "-d", directory, *sorted(sources.glob("*.java"))]
-        subprocess.run(command, check=True, timeout=300)  # noqa: S603 - our own sources
 
-    run_javac(SOURCES, "--release", OLDEST_JAVA_VERSION)
-    run_javac(SOURCES / "dev", "--release", JAVA_VERSION)
+def compile_repairs(jdk: Path, classes: Path) -> None:
+    """Write the classes of the nodes' agents to a directory."""
+    run_javac(jdk, SOURCES, classes, release=OLDEST_JAVA_VERSION)
     for part in PARTS:
         with tempfile.TemporaryDirectory() as declarations:
             write_declarations(Path(declarations), part)
-            paths = ("--source-path", declarations, "--class-path", str(directory))
-            run_javac(SOURCES / part, "--release", JAVA_VERSION, *paths)
+            run_javac(jdk, SOURCES / part, classes, "--source-path", declarations)
+    run_javac(jdk, SOURCES / "installer", classes)
 
 
-def strip_classes(jdk: Path, paths: list[Path]) -> None:
-    """Remove what a JVM does not need from class files."""
-    command = [
-        jdk / "bin/java",
-        "-XX:TieredStopAtLevel=1",
-        Path(__file__).with_name("StripClasses.java"),
-        *paths,
-    ]
-    subprocess.run(command, check=True, timeout=300)  # noqa: S603 - our own program
+def compile_dev_agent(jdk: Path, classes: Path) -> None:
+    """Write the classes of the agent of `dev` to a directory."""
+    run_javac(jdk, DEV_SOURCES, classes)
 
 
-def order_by_similarity(classes: dict[str, bytes]) -> dict[str, bytes]:
-    """Follow each class with the one that is most like it, because gzip finds repetitions only within 32 KiB."""
-    pieces = {name: {content[at : at + 8] for at in range(len(content))} for name, content in classes.items()}
-    ordered, rest = [*classes][:1], [*classes][1:]
-    while rest:
-        ordered.append(
-            max(rest, key=lambda name: len(pieces[name] & pieces[ordered[-1]]) ** 2 / len(pieces[name]))
-        )
-        rest.remove(ordered[-1])
-    return {name: classes[name] for name in ordered}
+@frozen
+class Jar:
+    """A committed JAR, and how it is built."""
+
+    path: Path
+    sources: Path
+    premain_class: str
+    compile: Callable[[Path, Path], None]
+
+    def digest_sources(self) -> bytes:
+        """The content of the entry `SOURCE_DIGEST`."""
+        paths = (path for path in self.sources.rglob("[!.]*") if path.suffix in {".java", ".txt"})
+        texts = {path.relative_to(self.sources).as_posix(): path.read_text("utf-8") for path in paths}
+        return sha256(repr([*sorted(texts.items()), PROTOCOL, OPTIONS]).encode()).hexdigest().encode()
+
+    def build_entries(self, jdk: Path) -> dict[str, bytes]:
+        """Compile the sources, and return the content of each entry."""
+        with tempfile.TemporaryDirectory() as directory:
+            self.compile(jdk, Path(directory))
+            paths = sorted(Path(directory).rglob("*.class"))
+            classes = {path.relative_to(directory).as_posix(): path.read_bytes() for path in paths}
+        manifest = f"Premain-Class: {self.premain_class}\n".encode()
+        return {MANIFEST: manifest, SOURCE_DIGEST: self.digest_sources(), **classes}
+
+    def read_entries(self) -> dict[str, bytes]:
+        """The content of each entry of the committed file."""
+        with zipfile.ZipFile(self.path) as jar:
+            return {name: jar.read(name) for name in jar.namelist()}
 
 
-def build_files(jdk: Path) -> dict[str, bytes]:
-    """The content of each shipped file, before compression."""
-    with tempfile.TemporaryDirectory() as directory:
-        compile_classes(jdk, Path(directory))
-        paths = sorted(Path(directory).rglob("*.class"))
-        strip_classes(jdk, paths)
-        built = {path.relative_to(directory).as_posix(): path.read_bytes() for path in paths}
-
-    def take(*prefixes: str) -> dict[str, bytes]:
-        return order_by_similarity(
-            {name: built.pop(name) for name in list(built) if name.startswith(prefixes)}
-        )
-
-    archives = {
-        SERVICE_REPAIRS: pack_jar(take("repairs/events/", "repairs/service/")),
-        WEB_REPAIRS: pack_jar(take("repairs/web/")),
-        REPAIR_AGENT: pack_agent("RepairAgent", take("RepairAgent", "repairs/")),
-    }
-    return built | archives
-
-
-def read_shipped_files() -> dict[str, bytes]:
-    """What `build_files` has returned for the shipped files."""
-    classes = {path.name: path.read_bytes() for path in SOURCES.glob("*.class")}
-    return classes | {path.name: gzip.decompress(path.read_bytes()) for path in SOURCES.glob("*.jar.gz")}
-
-
-def compress(content: bytes) -> bytes:
-    """Compress in gzip's format, but more tightly: every byte is one less for a Fargate task's settings."""
-    import zopfli.gzip  # noqa: PLC0415 - the tests that import this script compress nothing
-
-    return bytes(zopfli.gzip.compress(content, numiterations=50))
+JARS = (
+    Jar(REPAIRS_JAR, SOURCES, "Agent", compile_repairs),
+    Jar(DEV_JAR, DEV_SOURCES, "DevAgent", compile_dev_agent),
+)
 
 
 def main() -> None:
-    """Write only what has changed, because the output of another Zopfli would restart every node."""
+    """Write only a JAR whose entries have changed, because the output of another zlib would restart every node."""
     jdk = find_jdk() or sys.exit(f"Set JAVA_HOME to JDK {JAVA_VERSION}, or run `.ci/run java`.")
-    for name, content in build_files(jdk).items() - read_shipped_files().items():
-        (SOURCES / name).write_bytes(compress(content) if name in ARCHIVES else content)
+    for jar in JARS:
+        entries = jar.build_entries(jdk)
+        if not jar.path.exists() or entries != jar.read_entries():
+            with zipfile.ZipFile(jar.path, "w") as file:
+                for name, content in entries.items():
+                    file.writestr(zipfile.ZipInfo(name), content, zipfile.ZIP_DEFLATED)
 
 
 if __name__ == "__main__":

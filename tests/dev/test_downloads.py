@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from aether_server import serve_on_loopback
 
-from aether_infra.cluster.java import pack_jar
+from aether_infra.applications.packing import pack_jar
 from aether_infra.dev import downloads
 from aether_infra.dev.downloads import find_jdbc_driver, find_node_jar
 from aether_infra.errors import CommandError, UsageError

@@ -21,8 +21,8 @@ import tomli_w
 from attrs import evolve, field, frozen
 
 from aether_infra.applications.declared_routes import DeclaredRoute
+from aether_infra.applications.packing import pack_jar
 from aether_infra.applications.responses import Route
-from aether_infra.cluster.java import pack_jar
 from aether_infra.cluster.protocol import COPY_PATTERN
 from aether_infra.config.problems import show
 from aether_infra.config.syntax import parse, read_text

@@ -22,9 +22,9 @@ from aether_infra.applications.desired import UNKNOWN, SharedState, Version
 from aether_infra.applications.jars import MANIFEST, ZIP_ERRORS, Slice, base_of, read_slice
 from aether_infra.applications.node_jvms import read_jvms
 from aether_infra.applications.packaging.package import Package
+from aether_infra.applications.packing import pack_jar
 from aether_infra.applications.renaming import rename_slice
 from aether_infra.applications.repository import checksum, download
-from aether_infra.cluster.java import pack_jar
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.protocol import COPY_DIGITS, COPY_PREFIX, OWN_GROUP
 from aether_infra.remote.management_api import ManagementApi

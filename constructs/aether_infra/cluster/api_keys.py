@@ -62,17 +62,6 @@ def _format_generated(key: str, name: str, suffix: str = "") -> str:
     return format_api_key(key, name + suffix, ROLES[name])
 
 
-JOIN_SCRIPT: Final = f"""\
-# A role belongs in the fourth part of an entry. Without one, the node would make KEY:NAME:VIEWER an administrator.
-{API_KEYS}=$(printf %s "${{{API_KEYS}:-}}" | tr ';' '\\n' | sed -E \\
-    's/^[^:]*: *(viewer|operator)\\s*$/&:service:\\1/I; s/^[^:]*:[^:]*: *(viewer|operator)\\s*$/&:\\1/I' | tr '\\n' ';')
-# The node takes all API keys from one list, in which the last entry for a key wins.
-export {API_KEYS}="${{{API_KEY}:+{_format_generated(f"${API_KEY}", SERVICE_NAME)};}}${API_KEYS}\
-${{{CLIENT_KEY}:+;{_format_generated(f"${CLIENT_KEY}", CLIENT_NAME)}}}"
-"""
-"""The part of the supervisor that merges the keys of all three variables into `AETHER_API_KEYS`."""
-
-
 def missing_variables(given: Collection[str]) -> frozenset[str]:
     """The key variables that must be generated. An operator who provides the list also provides the client keys."""
     missing = KEY_VARIABLES.difference(given)

@@ -20,6 +20,8 @@ DATA_PATH: Final = "/data"
 """The node's data directory."""
 APPLICATIONS_PATH: Final = f"{DATA_PATH}/applications"
 """The local Maven repository that holds the JARs of deployed applications."""
+BUNDLE_PATH: Final = "/bundle/bundle.tar"
+"""Where a VM or a pod mounts the bundle into the node's container."""
 USER_ID: Final = 1000
 """Id of the image's user and group."""
 FORWARD_MARGIN_SECONDS: Final = 5

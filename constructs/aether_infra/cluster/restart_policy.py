@@ -7,7 +7,6 @@ from collections.abc import Iterable, Mapping
 from typing import ClassVar, Final
 
 from aether_infra.cluster.api_keys import API_KEYS, CLUSTER_SECRET
-from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, SLOT_SCRIPTS
 
 REPAIR_COMMAND: Final = "aether-infra restart --all"
 """The only way for a core node in a slot to rejoin."""
@@ -22,7 +21,6 @@ class RestartPolicy:
 
     is_rolling: ClassVar[bool] = True
     """Whether one core node can restart while the others keep serving. Only then does a rollout gate make sense."""
-    supervisor_scripts: ClassVar[tuple[str, ...]] = FIXED_ID_SCRIPTS
     cluster_settings: ClassVar[Mapping[str, str]] = {}
     """Keys that the supervisor needs in the node's `[cluster]`."""
     healthy_path: ClassVar[str] = "/member"
@@ -48,7 +46,6 @@ class WholeClusterRestarts(RestartPolicy):
     """
 
     is_rolling = False
-    supervisor_scripts = SLOT_SCRIPTS
     # Without the list of voters, one stray core node would block the formation.
     cluster_settings: ClassVar[Mapping[str, str]] = {"genesis_voters": "${env:GENESIS_VOTERS}"}
     healthy_path = "/slot"
@@ -56,7 +53,10 @@ class WholeClusterRestarts(RestartPolicy):
     repair_advice = f"The cluster is degraded until you run {REPAIR_COMMAND}"
 
     def environment(self, names: Iterable[str]) -> dict[str, str]:
-        """Name the variables that must match in all slots before they form a cluster."""
+        """Name the variables that must match in all slots before they form a cluster.
+
+        This variable also makes the supervisor run its node in a slot: see `load.sh`.
+        """
         # Kubernetes sets SLOT_REVISION to the hash of the pod template.
         shared = {*names, API_KEYS, CLUSTER_SECRET, "SLOT_REVISION"} - _OWN_VARIABLES
         return {"SLOT_VARIABLES": " ".join(sorted(shared))}

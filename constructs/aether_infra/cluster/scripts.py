@@ -1,4 +1,4 @@
-"""Load the scripts that are deployed to nodes and VMs, without comments, so that editing a comment restarts nothing."""
+"""Load the scripts that are part of a resource, such as user data. Without comments, editing one replaces nothing."""
 
 from __future__ import annotations
 

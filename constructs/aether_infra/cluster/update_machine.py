@@ -19,13 +19,14 @@ from pathlib import Path
 from typing import Any
 
 TIMEOUT_SECONDS = 900
+DOWNLOAD_SECONDS = 120
+"""How long a failing download is repeated, because a new permission takes effect late."""
 
 
 def update(
     cloud_config: str,
     joined_command: list[str],
     must_wait: Callable[[], bool] = lambda: False,
-    omitted: str = "",
 ) -> None:
     """Update the VM.
 
@@ -33,20 +34,22 @@ def update(
         cloud_config: the VM's user data: a JSON cloud-config, gzipped and base64-encoded.
         joined_command: command that succeeds in the node's container once the node has joined its cluster.
         must_wait: called before every restart; the update is skipped if it returns True. See `update_guard.py`.
-        omitted: another cloud-config, with the files that the first one has no room for.
     """
     subprocess.run(["cloud-init", "status", "--wait"], check=False)  # the first boot may still be in progress
     document = decode(cloud_config)
-    if omitted:
-        document["write_files"] += decode(omitted)["write_files"]
     changed = [file for file in document["write_files"] if is_outdated(file)]
     # An earlier attempt may have failed after it wrote the files.
     pending = Path(document["write_files"][0]["path"]).with_name("restart-pending")
+    is_installed = not subprocess.run(
+        ["systemctl", "is-enabled", "--quiet", "aether.service"], check=False
+    ).returncode
+    if is_installed:
+        download_bundle(changed)
     if changed or pending.exists():
         if must_wait():
             return
         replace_files(changed, pending)
-    if subprocess.run(["systemctl", "is-enabled", "--quiet", "aether.service"], check=False).returncode:
+    if not is_installed:
         for command in document["runcmd"]:
             subprocess.run(command, check=True)
     elif pending.exists():
@@ -66,6 +69,18 @@ def is_outdated(file: dict[str, str]) -> bool:
     """Whether a file of the cloud-config is missing on the VM, or has other content."""
     path = Path(file["path"])
     return not path.exists() or path.read_bytes() != file["content"].encode()
+
+
+def download_bundle(files: list[dict[str, str]]) -> None:
+    """Download a new bundle while the old node still runs, or exit without a change."""
+    for script in (file["content"] for file in files if file["path"].endswith("/download.sh")):
+        deadline = time.monotonic() + DOWNLOAD_SECONDS
+        while (
+            result := subprocess.run(["/bin/sh", "-euc", script], check=False, capture_output=True, text=True)
+        ).returncode:
+            if time.monotonic() > deadline:
+                sys.exit(f"The node keeps running with its previous settings:\n{result.stderr.strip()}")
+            time.sleep(5)
 
 
 def replace_files(files: list[dict[str, str]], pending: Path) -> None:

@@ -26,12 +26,12 @@ def access_list(rules: AccessList) -> Check:
     return list_of(entry, maximum=rules.max_entries)
 
 
-def explain_missing_repairs(release: Release, *, repairs: bool | None) -> str:
-    """Why the settings rule out the web repairs, and the remedy, as the end of a sentence; empty if they do not."""
+def explain_missing_repairs(release: Release, *, repairs: bool) -> str:
+    """Why the settings rule out the repairs, and the remedy, as the end of a sentence; empty if they do not."""
     if release.name != DEFAULT_RELEASE.name:
         needed = f"Aether {DEFAULT_VERSION}"
         return f"needs the repairs of {needed}, but the nodes run {release.name}: remove it, or use {needed}"
-    if repairs is False:
+    if not repairs:
         return "needs the repairs of Aether, which `repairs` turns off: remove one of the two"
     return ""
 

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 from math import ceil
 from typing import Final
 
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.networks import ANYWHERE, is_private
 from aether_infra.cluster.releases import (
     DEFAULT_IMAGE,
@@ -86,6 +87,13 @@ def _warn_of_unpatched_netty(facts: ClusterFacts) -> Iterator[Problem]:
         )
         hint = "list only private ranges, or build a patched image: see `aether-infra docs image`"
         yield Problem(facts.path("allowed_cidrs"), message, hint)
+
+
+@warning
+def _warn_of_disabled_repairs(facts: ClusterFacts) -> Iterator[Problem]:
+    if not facts.cluster.repairs and facts.cluster.release.dialect == ALPHA:
+        message = "is off, so role checks can be skipped, transactions can hang, and events and requests can be lost"
+        yield Problem("cloud.repairs", message, "remove it, unless you run another build of Aether")
 
 
 @warning

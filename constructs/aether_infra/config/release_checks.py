@@ -131,7 +131,7 @@ def _check_security(config: AetherConfig) -> Iterator[Problem]:
 
 @warning
 def _warn_of_unused_repairs(config: AetherConfig) -> Iterator[Problem]:
-    if config.cloud.repairs is not None and config.release.dialect != ALPHA:
+    if config.has_key("cloud.repairs") and config.release.dialect != ALPHA:
         message = f"has no effect: nodes of Aether {config.release.name} never load the repairs"
         yield Problem("cloud.repairs", message, "remove it")
 

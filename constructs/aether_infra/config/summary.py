@@ -15,12 +15,10 @@ from typing import Any, Final, TypeAlias
 
 from attrs import frozen
 
+from aether_infra.bundle.archive import digest_bundle
 from aether_infra.cluster import proxy
 from aether_infra.cluster.cluster import HEAP_PLACEHOLDER, AetherCluster
-from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.node_settings import RESERVED_VARIABLES, read_access_lists
-from aether_infra.cluster.repairs import AGENT, ARCHIVES, WEB, Archive
-from aether_infra.cluster.start_command import repair_arguments, supervisor_source, wants_repairs
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.disclosure import may_show
@@ -41,13 +39,9 @@ IMAGE: Final = "image"
 HEAP: Final = "heap"
 SCRIPTS: Final = "scripts"
 WORKER_SCRIPTS: Final = "scripts of standalone workers"
-REPAIRS: Final = AGENT.name
-"""The name of each archive is a subject. Its value is `HAS_REPAIRS`, or a warning that starts with `NO_ROOM`."""
-WEB_REPAIRS: Final = WEB.name
-"""Only this one remains if the repairs are off. It is absent on releases of Aether that have no repairs."""
+REPAIRS: Final = "repairs"
+"""Its value is `HAS_REPAIRS`. The subject is absent if the nodes run without the repairs."""
 HAS_REPAIRS: Final = "yes"
-NO_ROOM: Final = "the nodes have no room for"
-REPAIRS_OFF: Final = "the repairs of Aether are off, so role checks can be skipped. Remove `repairs = false`"
 UNKNOWN_ENTRIES: Final = " from a reference"
 """Follows `public_routes` or `cors_origins`, for the entries that are unknown until apply."""
 ENTRY_SEPARATOR: Final = ", "
@@ -104,14 +98,11 @@ def summarize_nodes(
 ) -> Facts:
     """What the nodes run with, on any compute type. `config` is the file that the cluster comes from, if any."""
     environment = cluster.environment(peers="")
-    arguments = "".join(repair_arguments(cluster))
-    scripts = {SCRIPTS: supervisor_source(cluster, on_kubernetes=True)}
-    if cluster.has_workers:
-        scripts[WORKER_SCRIPTS] = supervisor_source(cluster, "worker", on_kubernetes=True)
+    scripts = [SCRIPTS, WORKER_SCRIPTS] if cluster.has_workers else [SCRIPTS]
     return {
         IMAGE: Fact(image, is_shown=True),
-        **{subject: Fact(source + arguments, is_shown=False) for subject, source in scripts.items()},
-        **_summarize_repairs(cluster),
+        **dict.fromkeys(scripts, Fact(digest_bundle(), is_shown=False)),
+        **({REPAIRS: Fact(HAS_REPAIRS, is_shown=True)} if cluster.has_repairs else {}),
         **summarize_java_options(environment["JAVA_OPTS"], _find_resolved_options(config) if config else ()),
         **summarize_settings(environment["NODE_SETTINGS"]),
         **summarize_variables(environment),
@@ -122,19 +113,6 @@ def summarize_nodes(
             for name, each in secrets.items()
         },
     }
-
-
-def _summarize_repairs(cluster: AetherCluster) -> Facts:
-    """What the settings ask for. A platform without room replaces the values: see `terraform/omitted_repairs.py`."""
-    if wants_repairs(cluster):
-        return {each.name: Fact(HAS_REPAIRS, is_shown=True) for each in ARCHIVES}
-    return {WEB_REPAIRS: Fact(REPAIRS_OFF, is_shown=True)} if cluster.release.dialect == ALPHA else {}
-
-
-def describe_omission(archive: Archive) -> str:
-    """The problem of nodes whose platform has no room for an archive, and so for none after it."""
-    name = "repairs of Aether" if archive is AGENT else archive.name
-    return f"{NO_ROOM} the {name}, so {archive.risk}"
 
 
 def _summarize_access_lists(cluster: AetherCluster, config: AetherConfig | None) -> Facts:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import gzip
 import os
 import shlex
+import shutil
 from collections.abc import Mapping, Sequence
 from importlib.resources import files
 from pathlib import Path
@@ -12,9 +12,9 @@ from typing import Any, Final
 
 from attrs import frozen
 
+from aether_infra.bundle.archive import REPAIRS_JAR
 from aether_infra.cluster.api_keys import API_KEYS
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.java import build_agent, read_repair_agent, read_service_repairs, read_web_repairs
 from aether_infra.cluster.ports import Ports
 from aether_infra.dev.downloads import MAIN_CLASS, NODE_JAR_VARIABLE
 from aether_infra.dev.jdk import JAVA_VARIABLES
@@ -24,11 +24,17 @@ from aether_infra.remote.tunnels import LOOPBACK
 
 NODE_ID: Final = "node-1"
 HEAP_MIB: Final = 1536
-REPAIR_AGENT: Final = "RepairAgent"
-STANDALONE_AGENT: Final = "StandaloneAgent"
-DEV_AGENT: Final = "DevAgent"
-AGENTS: Final = (REPAIR_AGENT, DEV_AGENT, STANDALONE_AGENT, "MetricsAgent")
-"""Each is in `NAME.jar`, and reports to `NAME.txt`. The repairs must load before any class of Aether."""
+DEV_JAR: Final = Path(__file__).with_name("dev-agent.jar")
+REPAIR_AGENT: Final = "repairs"
+STANDALONE_AGENT: Final = "standalone"
+DEV_AGENT: Final = "dev"
+AGENT_OPTIONS: Final = (
+    f"-javaagent:{REPAIRS_JAR.name}={REPAIR_AGENT}:{REPAIR_AGENT}.txt",
+    f"-javaagent:{DEV_JAR.name}={DEV_AGENT}.txt",
+    f"-javaagent:{REPAIRS_JAR.name}={STANDALONE_AGENT}:{STANDALONE_AGENT}.txt",
+    f"-javaagent:{REPAIRS_JAR.name}=metrics:metrics.txt",
+)
+"""Each agent reports to `NAME.txt`. The repairs must load before any class of Aether."""
 SETTINGS_FILE: Final = "aether.toml"
 LOG_SETTINGS_FILE: Final = "log4j2.properties"
 INHERITED_VARIABLES: Final = ("LANG", "LC_ALL", "LC_CTYPE", "SYSTEMROOT")
@@ -60,9 +66,8 @@ class Launch:
 
     def write_files(self, directory: Path) -> None:
         """Write the agents and the settings."""
-        write_repairs(directory)
-        for name in AGENTS[1:]:
-            (directory / f"{name}.jar").write_bytes(build_agent(name))
+        for jar in (REPAIRS_JAR, DEV_JAR):
+            shutil.copyfile(jar, directory / jar.name)
         (directory / SETTINGS_FILE).write_text(self._node_variables["NODE_SETTINGS"], "utf-8")
         (directory / LOG_SETTINGS_FILE).write_bytes(
             files(__package__).joinpath(LOG_SETTINGS_FILE).read_bytes()
@@ -75,7 +80,7 @@ class Launch:
             *shlex.split(self._node_variables["JAVA_OPTS"]),
             *JAVA_OPTIONS,
             *(f"-D{name}={directory}" for name in DIRECTORY_PROPERTIES),
-            *(f"-javaagent:{name}.jar={name}.txt" for name in AGENTS),
+            *AGENT_OPTIONS,
             "--class-path",
             os.pathsep.join(map(str, self.class_path)),
             MAIN_CLASS,
@@ -111,18 +116,6 @@ class Launch:
             cors_origins=self.settings.cors_origins,
         )
         return cluster.environment(cluster.peers({NODE_ID: LOOPBACK}), NODE_ID)
-
-
-def write_repairs(directory: Path) -> Path:
-    """Write the archives of the repairs, and return the agent's. It finds the others beside itself."""
-    archives = {
-        f"{REPAIR_AGENT}.jar": read_repair_agent(),
-        "web-repairs.jar": read_web_repairs(),
-        "service-repairs.jar": read_service_repairs(),
-    }
-    for name, content in archives.items():
-        (directory / name).write_bytes(gzip.decompress(content))
-    return directory / f"{REPAIR_AGENT}.jar"
 
 
 def list_ignored_variables() -> list[str]:

@@ -44,7 +44,6 @@ FULL_HEAP_MIB: Final = HEAP_MIB * 6 // 10
 """The live data from which a restart is advised. The figure lags, and the next build needs room too."""
 LIVE_DATA: Final = re.compile(rb"(?m)^jvm_gc_live_data_size_bytes\S* (\S+)")
 HEAP_GROWS: Final = "Aether keeps a part of each build in memory"
-REPAIRS_APPLIED: Final = ("applied", "web: applied", "service: applied")
 OTHER_RELEASE: Final = f"It must be the JAR of Aether {DEFAULT_VERSION}"
 
 
@@ -153,8 +152,8 @@ class LocalNode:
         """Wait until the node accepts blueprints, and tell `app deploy` that it has the repairs."""
         deadline = time.monotonic() + START_SECONDS
         while not (on_duty_at := self._find_time_on_duty()):
-            self.check_alive()
             self._check_agents()
+            self.check_alive()
             if time.monotonic() > deadline:
                 raise CommandError(f"the node is not ready after {START_SECONDS} s: see its log above")
             time.sleep(POLL_SECONDS)
@@ -200,7 +199,7 @@ class LocalNode:
         return 0
 
     def _check_agents(self) -> None:
-        expected = {"loaded", *REPAIRS_APPLIED}
+        expected = {"loaded", "applied"}
         lines = [*self._read_report(REPAIR_AGENT), *self._read_report(STANDALONE_AGENT)]
         # Without its carrier threads, a node only copes worse with overload.
         if errors := [each for each in lines if each not in expected and not each.startswith("carriers: ")]:
@@ -217,7 +216,7 @@ class LocalNode:
         """Write the key that a supervisor writes: see `applications/node_jvms.py`."""
         self._check_agents()
         lines = self._read_report(REPAIR_AGENT)
-        if _list_absent(REPAIRS_APPLIED, lines):
+        if "applied" not in lines:
             raise CommandError(f"the node has not loaded the repairs. {OTHER_RELEASE}")
         jvm = JvmReport(
             repairs=Repairs.APPLIED,

@@ -39,7 +39,7 @@ from web_requests import EXCEPTIONS, ORIGIN, PUBLIC_ROUTES, list_rows
 from web_slices import JARS
 
 from aether_infra.applications.jars import RESOURCES, Blueprint
-from aether_infra.cluster.java import pack_jar
+from aether_infra.applications.packing import pack_jar
 from aether_infra.dev.downloads import DRIVER_URL
 
 pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]

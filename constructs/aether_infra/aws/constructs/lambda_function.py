@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-import atexit
+import io
 import re
 import zipfile
 from collections.abc import Sequence
-from pathlib import Path
-from shutil import rmtree
-from tempfile import mkdtemp
 
-from cdktf import AssetType, Fn, ITerraformDependable, TerraformAsset
+from cdktf import Fn, ITerraformDependable
 from cdktf_cdktf_provider_aws.lambda_function import LambdaFunction
 from constructs import Construct
 
 from aether_infra.aws.constructs.identity import ServiceRole
 from aether_infra.aws.constructs.logs import Logs
 from aether_infra.cluster.scripts import read_script, strip_python_comments
+from aether_infra.terraform.assets import add_asset
 
 
 def add_function(
@@ -30,7 +28,7 @@ def add_function(
     depends_on: Sequence[ITerraformDependable] | None = None,
 ) -> LambdaFunction:
     """Add a function that runs the `handler` of a module, such as `rollout_gate`."""
-    code = TerraformAsset(scope, "code", path=_write_archive(module), type=AssetType.FILE)
+    code = add_asset(scope, "code", f"{module.replace('_', '-')}.zip", _pack(module))
     return LambdaFunction(
         scope,
         "Resource",
@@ -67,14 +65,12 @@ def _add_imports(source: str, sources: dict[str, str]) -> None:
             _add_imports(sources[path], sources)
 
 
-def _write_archive(module: str) -> str:
-    """Write a function's code to a reproducible, temporary ZIP file, which cdktf copies at synthesis."""
-    directory = mkdtemp(prefix="aether-")
-    atexit.register(rmtree, directory, ignore_errors=True)
-    archive = Path(directory, f"{module.replace('_', '-')}.zip")
+def _pack(module: str) -> bytes:
+    """A function's code as a reproducible ZIP file."""
+    archive = io.BytesIO()
     with zipfile.ZipFile(archive, "w") as file:
         for path, source in read_sources(module).items():
             entry = zipfile.ZipInfo(path)  # dated 1980
             entry.create_system, entry.external_attr = 3, 0o644 << 16  # readable by Lambda's user
             file.writestr(entry, strip_python_comments(source))
-    return str(archive)
+    return archive.getvalue()

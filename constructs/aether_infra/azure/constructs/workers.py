@@ -25,10 +25,9 @@ from aether_infra.azure.constructs.machine import BOOT_DISK_GIB, IP_CONFIGURATIO
 from aether_infra.azure.constructs.resource_group import AnyResourceGroup, placement
 from aether_infra.azure.constructs.security_group import SecurityGroup
 from aether_infra.azure.vm_sizes import disk_type
-from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.cluster import AetherCluster, liveness_port
 from aether_infra.cluster.machine import update_script
 from aether_infra.cluster.scale_out import growth_percent, growth_step
-from aether_infra.cluster.start_command import liveness_port
 from aether_infra.config.cloud import ScalingConfig
 from aether_infra.terraform.builtin import DataResource, resource_address
 from aether_infra.terraform.scripts import add_script

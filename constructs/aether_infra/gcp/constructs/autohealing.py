@@ -5,11 +5,10 @@ from __future__ import annotations
 from shlex import join
 from typing import Final
 
-from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.cluster import AetherCluster, liveness_port
 from aether_infra.cluster.machine import CONFIG_DIRECTORY, UNIT_DIRECTORY
 from aether_infra.cluster.ports import TrafficCheck
 from aether_infra.cluster.scripts import render_template
-from aether_infra.cluster.start_command import liveness_port
 from aether_infra.cluster.tags import Role
 
 HEALTH_PORT: Final = 1000

@@ -1,0 +1,39 @@
+package repairs;
+
+import java.lang.instrument.Instrumentation;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Predicate;
+import repairs.service.ServiceRepairs;
+import repairs.web.WebRepairs;
+
+/** Installs all repairs, or none. It has its own directory because it is compiled after the others. */
+public final class Installer {
+    public static List<String> installAll(Instrumentation jvm) {
+        return install(jvm, _ -> true);
+    }
+
+    /**
+     * Prepares every change before the first takes effect, so an exception leaves Aether as it is.
+     *
+     * @param isWanted selects repairs by their names, for the controls of the tests
+     * @return the warnings for the agent's report
+     */
+    static List<String> install(Instrumentation jvm, Predicate<String> isWanted) {
+        var classes = new ClassFiles();
+        var patcher = new Patcher(classes);
+        Repairs.prepare(isWanted, patcher);
+        if (isWanted.test("web")) {
+            WebRepairs.prepare(patcher);
+        }
+        if (isWanted.test("service")) {
+            ServiceRepairs.prepare(patcher);
+        }
+        classes.install(jvm);
+        var warnings = new ArrayList<String>();
+        if (isWanted.test("carriers")) {
+            Carriers.install(jvm, warnings);
+        }
+        return warnings;
+    }
+}

@@ -1,0 +1,34 @@
+package repairs.web;
+
+import repairs.Patcher;
+
+/** Lists what the repairs of the application port change in Aether's classes. */
+public final class WebRepairs {
+    private static final String HTTP = "org/pragmatica/aether/http/";
+    private static final String SERVER = HTTP + "AppHttpServerImpl";
+    private static final String PUBLISHER = HTTP + "HttpRoutePublisherImpl";
+    private static final String NETTY = "org/pragmatica/http/server/NettyHttpServer$";
+    private static final String PROMISE = "org/pragmatica/lang/Promise";
+
+    public static void prepare(Patcher patcher) {
+        patcher.redirect(PUBLISHER, "HttpRoutePublisherImpl.publishViaSliceRouterFactory", 1, "web/LocalRoutes.publish");
+        patcher.redirect(PUBLISHER, "Map.remove", 3, "web/LocalRoutes.unpublish");
+        patcher.redirect(SERVER, "AppHttpServerImpl.handleRequestInScope", 1, "web/Requests.receive");
+        patcher.redirect(SERVER, "AppHttpServerImpl.resolveEffectivePolicy", 1, "web/Requests.findPolicy");
+        patcher.redirect(SERVER, "AppHttpServerImpl.dispatchToRoute", 1, "web/Requests.dispatch");
+        patcher.redirect(SERVER, "AppHttpServerImpl.resolveRouteInfo", 2, "web/Requests.findMetrics");
+        patcher.redirect(SERVER, "AppHttpServerImpl.dispatchForwardedRequest", 1, "web/Forwarded.receive");
+        patcher.redirect(HTTP + "security/JwtSecurityValidator", "JwtSecurityValidator.extractRoles", 1, "web/Requests.readRoles");
+
+        patcher.redirect(HTTP + "adapter/impl/SliceRequestContext", "JsonMapper.readBytes", 1, "web/Errors.readBody");
+        patcher.redirect(HTTP + "adapter/SliceRouter$1sliceRouter", "ErrorMapper.map", 1, "web/Errors.map");
+        patcher.redirect(SERVER, "AppHttpServerImpl.sendResponse", 2, "web/Statuses.send");
+        patcher.redirect(NETTY + "NettyResponseWriter", "HttpResponseStatus.valueOf", 1, "web/Statuses.toNetty");
+        patcher.redirect(NETTY + "HttpServerInitializer", "NettyHttpServer$HttpServerInitializer.initChannel", 1, "web/Connections.open");
+
+        patcher.redirect(PROMISE + "Impl$CompletionMap", "Functions$Fn1.apply", 1, "web/Callbacks.map");
+        patcher.redirect(PROMISE + "Impl$CompletionFold", "Functions$Fn1.apply", 1, "web/Callbacks.fold");
+        patcher.redirect(PROMISE + "Impl$CompletionOnResult", "Consumer.accept", 1, "web/Callbacks.accept");
+        patcher.redirect(PROMISE, "Consumer.accept", 3, "web/Callbacks.accept");
+    }
+}

@@ -1,0 +1,24 @@
+# Read JSON documents, mostly from standard input.
+#
+# Reads: nothing
+# Sets: nothing
+
+# Print a line for each scalar: its keys and indexes, then the value, separated by tabs.
+json_rows() {
+    awk -f "$SUPERVISOR/common/json-rows.awk"
+}
+select_rows() { # path, as for `json_get`; standard input has rows
+    awk -v path="$1" -f "$SUPERVISOR/common/select-rows.awk"
+}
+# Print the values at a path. `*` matches any key or index: `json_get 'nodes * id'`.
+json_get() {
+    json_rows | select_rows "$1"
+}
+# Print a line with two fields for each object of a list.
+json_fields() { # key of the list, name of a field, name of another
+    json_rows | awk -v list="$1" -v first="$2" -v second="$3" -f "$SUPERVISOR/common/select-fields.awk"
+}
+# Searching the text first only saves processes: a value can contain the same text as a key.
+has_json_key() { # object, start of a key
+    case $1 in *"\"$2"*) printf %s "$1" | json_rows | grep -q "^$2" ;; *) return 1 ;; esac
+}

@@ -1,0 +1,87 @@
+# Carry out the actions that `plan-applications.awk` plans.
+#
+# Reads: API_DEPLOY_BLUEPRINT API_SCALE APPLICATIONS COPY_PATTERN FAST_INTERVAL KEY_APPLIED KEY_DESIRED KEY_EPOCH
+#   OWN_GROUP UPDATES_IN_PLACE connected_count record
+# Sets: record
+
+# Writes the next generation of `record`, with the running versions of some applications.
+adopt_applications() { # `have` facts, ids of the applications
+    next_generation=$(($(generation_of "$record") + 1))
+    if is_newer "$(override "$KEY_EPOCH")" "$next_generation"; then next_generation=$(override "$KEY_EPOCH"); fi
+    record=$(printf '%s\n' "$(record_rows "$record")" "$1" |
+        awk -v generation="$next_generation" -v adopted="$2" -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" -f "$SUPERVISOR/keeper/adopt-applications.awk")
+    set_override "$KEY_DESIRED" "$record"
+}
+mark_applied() { # record
+    set_override "$KEY_APPLIED" "$(generation_of "$1")"
+}
+
+has_blueprint() { # `have` facts, id
+    echo "$1" | grep -qF "have $2 "
+}
+stage_slices() { # record, application, last stage or `all`
+    wanted_slices "$1" | awk -v id="$2" -v last="$3" -v nodes="$connected_count" -f "$SUPERVISOR/keeper/select-stage.awk"
+}
+send_stage() { # record, application, last stage or `all`, and '' if the autoscaler may lower the counts
+    stage_slices "$@" | apply_blueprint "$2" ${4+"$4"}
+}
+apply_stage() { # as for `send_stage`
+    send_stage "$@" && return
+    upload_jars "$1" "$2"
+    send_stage "$@"
+}
+# The rollback of a blueprint that was applied twice restores the first one, instead of stopping the application
+# (`ClusterDeploymentManager.capturePreviousBlueprint`). Only the second pins the counts, so the next plan repeats both
+# if it is lost.
+reset_application() { # record, application
+    apply_stage "$1" "$2" all '' && apply_stage "$1" "$2" all
+}
+has_recorded_slices() { # record, application
+    [ "$(observe_blueprint "$2" | cut -d ' ' -f 3 | sort)" = "$(stage_slices "$1" "$2" all | cut -d ' ' -f 1 | sort)" ]
+}
+start_application() { # record, application, last stage or `all`, `have` facts
+    has_blueprint "$4" "$2" || upload_jars "$1" "$2"
+    if [ "$3" = all ] && [ -s "$APPLICATIONS/$(jar_path "$2")" ]; then
+        # The blueprint's JAR also has migrations and resources.
+        post_json "$API_DEPLOY_BLUEPRINT" "{\"artifact\":\"$2\"}"
+        deploy_status=$?
+        # Another tool may have changed the blueprint without its JAR. Then the record counts.
+        case $1 in *";current $2 $2 0 0 - "*) ;; *) return "$deploy_status" ;; esac
+        if has_recorded_slices "$1" "$2"; then return; fi
+    fi
+    apply_stage "$1" "$2" "$3"
+}
+# Prints a JAR with nothing but a manifest of 512 bytes, which is enough for a blueprint. Java ignores the checksum.
+print_placeholder() { # slice
+    zip_entry='\12\0\0\0\0\0\0\0\41\0\0\0\0\0\0\2\0\0\0\2\0\0\24\0\0\0'
+    # shellcheck disable=SC2059 # only a format has escapes
+    printf "PK\\3\\4$zip_entry%s%-511s\\nPK\\1\\2\\12\\0$zip_entry\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0%s" META-INF/MANIFEST.MF \
+        "$(printf 'Slice-Artifact: %s\nSlice-Class: None\nPadding: -' "$1")" META-INF/MANIFEST.MF
+    printf 'PK\5\6\0\0\0\0\1\0\1\0B\0\0\0\62\2\0\0\0\0'
+}
+# Only the deletion of a blueprint stops a slice, so it gets a temporary one. No node saves the JARs of a temporary copy.
+# Its slices may still belong to its deleted blueprint, and Aether would then ignore one with another id.
+evict_slice() { # slice
+    eviction=${OWN_GROUP}evict:1.0.0
+    # shellcheck disable=SC2254 # a pattern
+    case $1 in $COPY_PATTERN.*)
+        eviction=$OWN_GROUP${1%%.*}:1.0.0
+        print_placeholder "$1" >/tmp/placeholder.jar && put_jar /tmp/placeholder.jar "$(jar_path "$1")"
+        ;;
+    esac
+    echo "$1 1" | apply_blueprint "$eviction" && pause "$FAST_INTERVAL" && delete_blueprint "$eviction"
+}
+act_on_application() { # action, application or slice, detail, `have` facts
+    case $1 in
+    adopt) adopt_applications "$4" "$2" && mark_applied "$record" && { [ -z "$3" ] || delete_blueprint "$3"; } ;;
+    delete)
+        # Where an update happens in place, the recorded version first takes its slices back, so that they keep serving.
+        if [ -n "$3" ] && [ -n "$UPDATES_IN_PLACE" ]; then start_application "$record" "$3" all "$4"; fi
+        delete_blueprint "$2"
+        ;;
+    evict) evict_slice "$2" ;;
+    reset) if [ -n "$3" ]; then apply_stage "$record" "$2" "$3"; else reset_application "$record" "$2"; fi ;;
+    scale) post_json "$API_SCALE" "{\"artifact\":\"${3% *}\",\"instances\":${3#* }}" ;;
+    start) start_application "$record" "$2" "$3" "$4" ;;
+    esac
+}

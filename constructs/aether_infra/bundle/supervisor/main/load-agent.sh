@@ -1,0 +1,35 @@
+# Start Java with the agent that keeps the history of metrics small: see `java/MetricsAgent.java`.
+#
+# /tmp/metrics-agent.txt  has the lines that the agent has reported in this process. It is empty if Java has not loaded it
+#
+# Reads: API_KEEPS_METHOD_HISTORY JAVA_TOOL_OPTIONS REPAIRS
+# Sets: JAVA_TOOL_OPTIONS
+
+AGENT_REPORT=/tmp/metrics-agent.txt
+can_load_agent=yes
+
+wants_agent() {
+    [ -n "$API_KEEPS_METHOD_HISTORY" ]
+}
+# Every JVM reads this variable, also that of a custom command. Call it in the node's subshell.
+add_agent() { # name, file for its report
+    export JAVA_TOOL_OPTIONS="-javaagent:${SUPERVISOR%/*}/repairs.jar=$1:$2${JAVA_TOOL_OPTIONS:+ $JAVA_TOOL_OPTIONS}"
+}
+add_agent_option() {
+    rm -f "$AGENT_REPORT"
+    wants_agent && [ "$can_load_agent" = yes ] || return
+    true >"$AGENT_REPORT" && add_agent metrics "$AGENT_REPORT"
+}
+# A JVM exits if it cannot load an agent, for example without the module java.instrument. Succeeds if that may have
+# happened to a node that runs without the repairs. The next process then starts without the agent.
+give_up_agent() {
+    [ "$REPAIRS" = off ] || return
+    [ -e "$AGENT_REPORT" ] && [ ! -s "$AGENT_REPORT" ] && [ ! -e /tmp/joined ] && [ ! -e /tmp/restart ] || return
+    log "Java has exited before it loaded the metrics agent. Starting it without the agent"
+    can_load_agent=no
+}
+is_agent_failing() {
+    wants_agent && [ -e /tmp/joined-once ] && ! grep -qsx applied "$AGENT_REPORT" || return
+    if [ -e /tmp/health/metrics-agent ]; then return; fi
+    log "the metrics agent has no effect: $(grep -s -m 1 -vx loaded "$AGENT_REPORT" || echo 'it has not run in the node')"
+}

@@ -1,0 +1,39 @@
+# Start and stop the node's process.
+#
+# Reads: java
+# Sets: java
+
+launch_node() { # the command that starts the node; default: Java
+    rm -f /tmp/failure /tmp/stderr /tmp/kept /tmp/aether-*.jar* /tmp/health/heap /tmp/health/management-port
+    forget_repairs
+    mkfifo /tmp/stderr
+    if includes run-proxy.sh; then accept_requests_if false; fi
+    report_unready 'Aether is starting'
+    record_start
+    {
+        add_agent_option
+        if includes isolate-node.sh; then isolate_node; fi
+        add_repairs_option
+        exec_node "$@"
+    } 2>/tmp/stderr &
+    java=$!
+    start_part relay relay_errors
+}
+is_node_running() {
+    kill -0 "$java" 2>/dev/null
+}
+# Sets `status` to Java's exit status.
+stop_node() { # seconds between SIGTERM and SIGKILL
+    stop_parts watcher keeper
+    leave_load_balancer
+    kill -TERM "$java" 2>/dev/null
+    stop_seconds=0
+    while is_node_running && [ "$stop_seconds" -lt "$1" ]; do
+        pause 1
+        stop_seconds=$((stop_seconds + 1))
+    done
+    kill -KILL "$java" 2>/dev/null
+    wait "$java" 2>/dev/null
+    status=$? java=''
+    overwrite_file /tmp/parts/relay.pid '' # it ends by itself, after Java's last lines
+}

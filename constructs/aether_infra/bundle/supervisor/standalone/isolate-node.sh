@@ -1,0 +1,30 @@
+# Make a worker a cluster of one, which only its own supervisor can change: see `java/StandaloneAgent.java`.
+#
+# Reads: AETHER_API_KEYS CLUSTER_PEERS NODE_ID STANDALONE_REPORT leader
+# Sets: AETHER_API_KEYS CLUSTER_PEERS CORE_MAX STANDALONE_REPORT
+
+STANDALONE_REPORT=/tmp/standalone-agent.txt
+
+# The cluster's keys keep their roles in the applications, but may only read the management API. So a deployment that
+# reaches a worker is rejected. The supervisor gets a key that never leaves the container.
+restrict_keys() {
+    read -r own_key </proc/sys/kernel/random/uuid || exit
+    AETHER_API_KEYS="$(printf %s "$AETHER_API_KEYS" | awk -f "$SUPERVISOR/standalone/restrict-keys.awk")$own_key:supervisor:service:ADMIN"
+}
+# Call it in the node's subshell. A core node may still send to this address, so the worker listens on a neighboring port.
+isolate_node() {
+    export CORE_MAX=1 CLUSTER_PORT=$((CLUSTER_PORT ^ 1))
+    export CLUSTER_PEERS="$NODE_ID:127.0.0.1:$CLUSTER_PORT"
+    export PEERS="$CLUSTER_PEERS"
+    add_agent standalone "$STANDALONE_REPORT"
+}
+# Prints why the node will never commit a write, or fails.
+explain_standalone_agent() {
+    grep -s -m 1 -vx -e loaded -e applied "$STANDALONE_REPORT" && return
+    is_live 127.0.0.1 && [ ! -s "$STANDALONE_REPORT" ] && echo 'the command does not pass JAVA_TOOL_OPTIONS to Java'
+}
+# The node ignores a blueprint until it is its own leader, and on duty.
+accepts_blueprints() {
+    grep -qsx applied "$STANDALONE_REPORT" && read_status 127.0.0.1 && [ "$leader" = "$NODE_ID" ] &&
+        is_on_duty 127.0.0.1 "$NODE_ID"
+}

@@ -1,1 +1,0 @@
-"""The scripts of earlier releases, for nodes whose settings leave no room for the current ones."""
