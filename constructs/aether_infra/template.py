@@ -8,8 +8,6 @@ from typing import Any, Final
 
 START: Final = re.compile(r"\$\$?\{|%%?\{")
 QUOTED_LITERAL: Final = re.compile(r'(?:[^"\\$%]+|\\.)+', re.DOTALL)
-MARK: Final = "/*}*/"
-"""The comment that starts our expressions. `terraform/strings.py` explains why."""
 LONG_TEXT: Final = 10_000
 """Characters. Terraform, cdktf and the review are slow to parse a longer literal, unless we take care."""
 ESCAPES: Final = {"\\": "\\\\", '"': '\\"', "\n": "\\n", "\r": "\\r", "\t": "\\t"}
@@ -32,8 +30,6 @@ def split_template(text: str) -> list[str]:
 
 def end_of_expression(text: str, index: int) -> int:
     """The index after the closing brace of the expression that starts at `index`."""
-    if text.startswith(MARK, index):
-        index += len(MARK)
     while index < len(text) and text[index] != "}":
         if text[index] == '"':
             index = end_of_quotes(text, index)

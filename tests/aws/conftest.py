@@ -11,8 +11,6 @@ import pytest
 from attrs import frozen
 from synthesis import synthesized_stacks
 
-from aether_infra.script_lines import inline_scripts
-
 Resources = dict[str, dict[str, Any]]
 
 
@@ -66,6 +64,6 @@ def build(tmp_path: Path) -> Callable[[Callable[[Any], object]], Stack]:
         app.synth()
         notes = json.loads((tmp_path / "manifest.json").read_text("utf-8"))["stacks"]["stack"]["annotations"]
         document = json.loads((tmp_path / "stacks/stack/cdk.tf.json").read_text("utf-8"))
-        return Stack(inline_scripts(document), [each["message"] for each in notes])
+        return Stack(document, [each["message"] for each in notes])
 
     return run

@@ -5,6 +5,9 @@ from __future__ import annotations
 from itertools import islice, pairwise, product
 
 import pytest
+from aether_infra.cluster.repairs import ARCHIVES
+from aether_infra.cluster.start_command import supervisor_source, without_repairs
+from aether_infra.cluster.supervisor.launcher import compress, render_launcher
 from attrs import evolve
 from cdktf import App, TerraformStack
 from ordinary_settings import ORDINARY_VARIABLES, list_ordinary_secrets
@@ -14,9 +17,6 @@ from aether_infra.aws.constructs.task_draft import TaskDraft
 from aether_infra.aws.constructs.task_layout import Layout, choose_layout
 from aether_infra.aws.limits import MAX_VARIABLE_BYTES
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.repairs import ARCHIVES
-from aether_infra.cluster.start_command import supervisor_source, without_repairs
-from aether_infra.cluster.supervisor.launcher import compress, render_launcher
 
 IMAGE = "123456789012.dkr.ecr.eu-west-1.amazonaws.com/aether-node:1.0.0-alpha"
 CLUSTER = AetherCluster(name="shop")

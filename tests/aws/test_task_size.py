@@ -9,6 +9,7 @@ from hashlib import sha1
 from typing import Any
 
 import pytest
+from aether_infra.cluster.repairs import AGENT, SERVICE, WEB, Archive
 from cdktf import App, TerraformStack, TerraformVariable, Token
 from stack_order import find_dependencies
 
@@ -16,7 +17,6 @@ from aether_infra.aws.constructs.fargate import FargateCluster
 from aether_infra.aws.constructs.identity import Statement
 from aether_infra.aws.constructs.task_supervisor import SUPERVISOR_VARIABLE, run_stored_supervisor
 from aether_infra.cluster.releases import DEFAULT_IMAGE
-from aether_infra.cluster.repairs import AGENT, SERVICE, WEB, Archive
 from aether_infra.config.summary import describe_omission
 
 Arguments = Callable[[TerraformVariable], dict[str, Any]]

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 import tomli_w
+from aether_infra.cluster.repairs import AGENT, ARCHIVES, encode_repairs
 from cdktf import App, TerraformStack
 from node_blocks import CARRIERS, list_blocks, read_with_references
 from ordinary_settings import ORDINARY_VARIABLES, list_ordinary_secrets
@@ -18,7 +19,6 @@ from aether_infra.clouds import load_config_text
 from aether_infra.cluster.api_keys import KEY_VARIABLES
 from aether_infra.cluster.markers import REPAIRS_VARIABLE
 from aether_infra.cluster.releases import DEFAULT_IMAGE
-from aether_infra.cluster.repairs import AGENT, ARCHIVES, encode_repairs
 from aether_infra.config.summary import (
     HAS_REPAIRS,
     REPAIRS_OFF,

@@ -8,7 +8,6 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-
 from aether_infra.cluster.repairs import ARCHIVES
 
 pytestmark = pytest.mark.emulated

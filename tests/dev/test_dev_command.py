@@ -24,9 +24,9 @@ from servers import reserve_port
 from aether_infra.applications import serving_copy, session, strategies
 from aether_infra.applications.desired import SharedState
 from aether_infra.applications.node_jvms import read_jvms
+from aether_infra.applications.packing import pack_jar
 from aether_infra.cli import dev
 from aether_infra.cli.main import run
-from aether_infra.applications.packing import pack_jar
 from aether_infra.dev import builds, keys, node
 from aether_infra.errors import CommandError
 from aether_infra.remote.management_api import ManagementApi

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import re
 
-from doc_pages import ROOT
-
 from aether_infra.cluster.supervisor import list_sources, read_source
+from doc_pages import ROOT
 
 PAGE = (ROOT / "docs/troubleshooting.md").read_text("utf-8")
 SECTION = PAGE.partition("## A node has restarted")[2].partition("\n## ")[0]

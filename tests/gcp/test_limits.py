@@ -14,7 +14,6 @@ import pytest
 from jsonschema import Draft202012Validator
 
 
-
 def like(pattern: str) -> dict[str, Any]:
     """The schema of a string that matches a pattern."""
     return {"type": "string", "pattern": f"^(?:{pattern})$"}

@@ -9,16 +9,15 @@ from typing import Any
 
 import kubernetes_validate
 import pytest
+from aether_infra.cluster.start_command import supervisor_source
 from cdktf import App, TerraformStack, TerraformVariable, Testing
 from launchers import evaluate_launcher, read_supervisor
 from manifests import manifests, rejected_arguments
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.start_command import supervisor_source
 from aether_infra.kubernetes import AetherWorkload, StoredSecrets
 from aether_infra.kubernetes.constructs.metrics_server import MetricsServer
 from aether_infra.kubernetes.pools import SPOT_POOL, on_pool
-from aether_infra.script_lines import inline_scripts
 
 Document = dict[str, Any]
 OLDEST_KUBERNETES = "1.32"
@@ -36,7 +35,7 @@ def declare(**arguments: Any) -> Document:
     workload.expose("application", ["0.0.0.0/0"], annotations={"example.com/kind": "nlb"}, service_port=443)
     workload.expose("management", ["10.0.0.0/8"], type="NodePort", node_port=30080)
     MetricsServer(stack, "metrics-server", pod=on_pool("system"))
-    document: Document = inline_scripts(json.loads(Testing.synth(stack)))
+    document: Document = json.loads(Testing.synth(stack))
     return document
 
 

@@ -7,8 +7,8 @@ import zipfile
 from collections.abc import Mapping
 from pathlib import Path
 
-from aether_infra.cli.bundled import DEMO
 from aether_infra.applications.packing import pack_jar
+from aether_infra.cli.bundled import DEMO
 
 JAR = "demo-hello-1.0.0.jar"
 CANNOT_START = {b"Slice-Class: demo.HelloFactory": b"Slice-Class: demo.NoFactory"}

@@ -6,7 +6,6 @@ import re
 from typing import Any
 
 from aether_infra.review.predict import predict_plans
-from aether_infra.script_lines import inline_scripts
 
 DELETION = re.compile(r"(?m)^  # (\S.*?) (?:will be destroyed|must be replaced|will be replaced due to .*)$")
 
@@ -19,9 +18,7 @@ def assert_predicted(old: dict[str, Any], new: dict[str, Any], output: str) -> N
         new: the stack that was just applied.
         output: the output of `terraform apply`.
     """
-    changes = predict_plans({"stack": inline_scripts(old)}, {"stack": inline_scripts(new)})[
-        "stack"
-    ].resource_changes
+    changes = predict_plans({"stack": old}, {"stack": new})["stack"].resource_changes
     deleted = set(DELETION.findall(output))
     unexpected = deleted - {each.address for each in changes if each.deletes}
     spurious = {each.address for each in changes if each.deletes and each.is_certain} - deleted

@@ -13,12 +13,12 @@ from itertools import pairwise
 from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
 
+from aether_infra.cluster.supervisor import STANDALONE_SCRIPTS, render_supervisor
 from application_api import RefusedError
 from faulty_aether import FaultyCluster
 from simulation import SHELL_PATH, Simulation, send_reply
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.supervisor import STANDALONE_SCRIPTS, render_supervisor
 
 HOOKS = r"""
 exec 3>&1 4<&0 >/dev/null

@@ -12,6 +12,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 import httpx
+from aether_infra.cluster.java import build_agent, pack_jar
 from attrs import frozen
 from cluster_scenarios import NODE_JAR
 from compile_java import find_jdk
@@ -21,7 +22,6 @@ from servers import reserve_port, run_server, wait_for
 from aether_infra.cli.bundled import DEMO
 from aether_infra.cli.main import run
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.java import build_agent, pack_jar
 from aether_infra.cluster.ports import Ports
 
 KEY = "admin-0123456789"

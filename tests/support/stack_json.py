@@ -10,8 +10,6 @@ from typing import Any
 
 from cdktf import App
 
-from aether_infra.script_lines import inline_scripts
-
 
 def resources(stack: dict[str, Any], type_: str) -> list[Any]:
     """List the resources of a type, which may omit the provider's prefix."""
@@ -39,7 +37,7 @@ def render_app(app: App) -> dict[str, Any]:
     assert Path(app.outdir).is_absolute(), "parallel tests would share the default output directory"
     app.synth()
     paths = list(Path(app.outdir).glob("stacks/*/cdk.tf.json"))
-    stacks = {path.parent.name: inline_scripts(json.loads(path.read_text("utf-8"))) for path in paths}
+    stacks = {path.parent.name: json.loads(path.read_text("utf-8")) for path in paths}
     rmtree(app.outdir)
     return stacks
 

@@ -15,7 +15,6 @@ from unittest.mock import patch
 
 from aether_infra.app import write_stacks
 from aether_infra.clouds import CLOUDS, load_config_text
-from aether_infra.script_lines import inline_scripts
 
 CACHE_VARIABLE = "AETHER_TEST_SYNTHESES"
 """Names the cache directory. `conftest.py` creates it for the run."""
@@ -46,6 +45,6 @@ def synthesized_directories(config: str | Path) -> dict[str, Path]:
 def synthesized_stacks(config: str | Path, **json_options: Any) -> dict[str, Any]:
     """A fresh copy of the Terraform JSON of each stack, as `render_stacks` returns it."""
     return {
-        name: inline_scripts(json.loads((directory / "cdk.tf.json").read_bytes(), **json_options))
+        name: json.loads((directory / "cdk.tf.json").read_bytes(), **json_options)
         for name, directory in synthesized_directories(config).items()
     }

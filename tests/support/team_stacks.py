@@ -15,8 +15,6 @@ from typing import Any
 from attrs import frozen
 from cdktf import App, TerraformStack, TerraformVariable, Token
 
-from aether_infra.script_lines import inline_scripts
-
 IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
 
 
@@ -157,7 +155,7 @@ def render(cloud: str, class_name: str, scenario: Scenario) -> dict[str, Any]:
         paths = {id_: f"stacks/{id_}/cdk.tf.json" for id_ in ("shop", "base")} | {"manifest": "manifest.json"}
         texts = {id_: Path(name, path).read_text("utf-8") for id_, path in paths.items()}
     assert not re.search(r"TfToken|oken-\d", texts["shop"]), "an unresolved token"
-    return {id_: inline_scripts(json.loads(text)) for id_, text in texts.items()}
+    return {id_: json.loads(text) for id_, text in texts.items()}
 
 
 def list_blocks(document: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any]]]:

@@ -12,7 +12,7 @@ from aether_infra.cli.options import DIRECTORY, cloud_option, config_option, loa
 from aether_infra.clouds import CLOUDS
 from aether_infra.output_directory import DEFAULT_OUTPUT
 from aether_infra.provisioning.project import find_project
-from aether_infra.synth import print_repair_warnings, print_warnings, synthesize
+from aether_infra.synth import print_warnings, synthesize
 
 
 @click.command("synth")
@@ -44,4 +44,3 @@ def command(files: tuple[str, ...], cloud: str | None, output: Path) -> None:
     for name in names:
         click.echo(output / "stacks" / name)
     print_warnings(configs)
-    print_repair_warnings(configs, output, names)

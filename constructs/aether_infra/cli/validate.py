@@ -15,9 +15,8 @@ from aether_infra.clouds import SECTIONS
 from aether_infra.cluster.cluster import describe_workers
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.show import show_config, show_values
-from aether_infra.errors import ConfigError, Problem
+from aether_infra.errors import Problem
 from aether_infra.progress import report
-from aether_infra.repair_warnings import find_repair_warnings
 from aether_infra.synth import FleetError
 
 
@@ -37,12 +36,13 @@ def command(files: tuple[str, ...], today: date, *, show: bool, as_json: bool) -
     Multiple files are also checked for conflicts, such as two clusters with the same name or state.
     """
     try:
-        checked = find_warnings(load_files(files), today)
+        configs = load_files(files)
     except FleetError as error:
         if not as_json:
             raise
         print_json([{"file": each.source, "problems": unstructure(each.problems)} for each in error.errors])
         return 2
+    checked = [(config, [*config.warnings, *config.expiry_warnings(today)]) for config in configs]
     if as_json:
         print_json([to_json(config, warnings, show=show) for config, warnings in checked])
         return 0
@@ -51,22 +51,6 @@ def command(files: tuple[str, ...], today: date, *, show: bool, as_json: bool) -
         if show:
             click.echo(f"# {config.source}\n{show_config(config, SECTIONS)}", nl=False)
     return 0
-
-
-def find_warnings(configs: Sequence[AetherConfig], today: date) -> list[tuple[AetherConfig, list[Problem]]]:
-    """Pair each configuration with its warnings. Raises a `FleetError` if settings need repairs that do not fit."""
-    checked = []
-    errors = []
-    for config in configs:
-        try:
-            warnings = [*config.warnings, *config.expiry_warnings(today), *find_repair_warnings(config)]
-        except ConfigError as error:
-            errors.append(error)
-        else:
-            checked.append((config, warnings))
-    if errors:
-        raise FleetError(errors)
-    return checked
 
 
 def summarize(config: AetherConfig, warnings: Sequence[Problem]) -> None:

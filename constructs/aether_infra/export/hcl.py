@@ -10,7 +10,6 @@ from typing import Any, Final
 from attrs import define
 
 from aether_infra.template import (
-    MARK,
     end_of_quotes,
     jsonencode,
     quote,
@@ -134,7 +133,6 @@ class Writer:
 
     def _expression(self, text: str) -> str:
         """Write an expression, formatting its string literals like any other string."""
-        text = text.removeprefix(MARK)
         if text.startswith("jsonencode("):
             value, end = _parse_value(text, len("jsonencode("))
             if text[end:] == ")":

@@ -12,7 +12,6 @@ from typing import Any, Final
 from aether_infra.cluster.names import DESTROY_GUARD
 from aether_infra.export.hcl import Expression, Writer
 from aether_infra.export.tags import IS_ROOT_MODULE
-from aether_infra.template import MARK
 
 GUARD_TYPE: Final = "terraform_data"
 STATIC_ARGUMENTS: Final = frozenset({"//", "depends_on", "lifecycle"})
@@ -79,7 +78,7 @@ def _switch_values(value: Any, protected: Any, unprotected: Any, writer: Writer)
 def _switch_conditions(block: dict[str, Any]) -> None:
     """Disable a check that only a protected stack has. A `count` would change its address."""
     for each in block.get("lifecycle", {}).get("postcondition", ()):
-        condition = each["condition"][2:-1].removeprefix(MARK)
+        condition = each["condition"][2:-1]
         each["condition"] = f"${{!var.protect || ({condition})}}"
     if "value" in block.get("input", {}):  # A pin records its value anew when the protection returns.
         # A conditional would give the null a type, which differs from the state and would reset the pin.

@@ -183,6 +183,6 @@ class Variables:
 
 def _ends_in_expression(start: str) -> bool:
     """Whether the start of a template ends inside an interpolation, and outside its quoted strings."""
-    parts = re.split(r'(?<!\\)"', start.replace("/*}*/", ""))
+    parts = re.split(r'(?<!\\)"', start)
     code = "".join(parts[::2])
     return start.startswith("${") and len(parts) % 2 == 1 and code.count("{") > code.count("}")

@@ -13,7 +13,6 @@ from aether_infra.applications.node_jvms import read_jvms
 from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.jvm_report import JvmReport, Repairs
 from aether_infra.cluster.membership import Membership
-from aether_infra.cluster.repairs import AGENT, SERVICE, WEB
 from aether_infra.operations.causes import Cause, Finding, Severity
 from aether_infra.remote.management_api import ManagementApi
 
@@ -25,22 +24,16 @@ USE_RELEASED_AETHER: Final = (
     "The node's log has the cause. Use an image with the released Aether 1.0.0-alpha, and restart the node"
 )
 FAILED_REPAIRS: Final = Cause(
-    f"the repairs have no effect, so {AGENT.risk}",
+    "the repairs have no effect",
     "The node's log has the cause. Use an image with Aether 1.0.0-alpha, Java 25, base64 and gzip",
     Severity.WARNING,
 )
-FAILED_WEB_REPAIRS: Final = Cause(
-    f"the web repairs have no effect, so {WEB.risk}", USE_RELEASED_AETHER, Severity.WARNING
-)
-NO_WEB_REPAIRS: Final = Cause(
-    f"the web repairs are missing, so {WEB.risk}", DEPLOY_WITH_THEM, Severity.WARNING
-)
+FAILED_WEB_REPAIRS: Final = Cause("the web repairs have no effect", USE_RELEASED_AETHER, Severity.WARNING)
+NO_WEB_REPAIRS: Final = Cause("the web repairs are missing", DEPLOY_WITH_THEM, Severity.WARNING)
 FAILED_SERVICE_REPAIRS: Final = Cause(
-    f"the service repairs have no effect, so {SERVICE.risk}", USE_RELEASED_AETHER, Severity.WARNING
+    "the service repairs have no effect", USE_RELEASED_AETHER, Severity.WARNING
 )
-NO_SERVICE_REPAIRS: Final = Cause(
-    f"the service repairs are missing, so {SERVICE.risk}", DEPLOY_WITH_THEM, Severity.WARNING
-)
+NO_SERVICE_REPAIRS: Final = Cause("the service repairs are missing", DEPLOY_WITH_THEM, Severity.WARNING)
 NO_REPORT: Final = Cause(
     "no repairs are reported, so role checks can be skipped",
     f"A node that has just started reports them within a minute. Otherwise: {DEPLOY_WITH_THEM}",

@@ -31,7 +31,6 @@ from aether_infra.review.changes import Review
 from aether_infra.review.dns import list_deleted_validation_records
 from aether_infra.review.losses import review_plan
 from aether_infra.review.plan import PROTECTED, Plan, list_changes
-from aether_infra.review.summaries import LOST_REPAIRS
 
 
 @frozen(kw_only=True)

@@ -16,7 +16,7 @@ from aether_infra.template import unescape_literal
 
 Path: TypeAlias = tuple[str, ...]
 
-ENCODED: Final = re.compile(r"(?s)\$\{/\*}\*/(?:(jsonencode|base64encode|base64gzip)\((.*)\)|(\".*\"))}")
+ENCODED: Final = re.compile(r"(?s)\$\{(?:(jsonencode|base64encode|base64gzip)\((.*)\)|(\".*\"))}")
 """The expressions that `terraform/strings.py` writes. Their argument is JSON whose strings can contain references."""
 
 

@@ -18,7 +18,7 @@ from aether_infra.review.permissions import find_revoked_secrets
 from aether_infra.review.plan import PROTECTED, Plan, ResourceChange, find_attribute
 from aether_infra.review.quorum import find_retired_nodes, review_core_nodes
 from aether_infra.review.requirements import review_requirements
-from aether_infra.review.summaries import find_dropped_workers, find_omitted_repairs
+from aether_infra.review.summaries import find_dropped_workers
 
 LOSSES: Final[Mapping[str, tuple[str, str]]] = {
     "cluster": ("cluster", "all nodes and other workloads in the cluster"),
@@ -49,7 +49,6 @@ def review_plan(plan: Plan) -> Iterator[Finding]:
     yield from _review_resources(plan)
     yield from _find_kept_values(plan)
     yield from find_dropped_workers(plan)
-    yield from find_omitted_repairs(plan)
     yield from find_wider_lists(plan)
     yield from review_requirements(plan)
     yield from find_capacity_drops(plan)

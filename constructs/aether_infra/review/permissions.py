@@ -8,13 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from aether_infra.cluster.markers import (
-    REPAIRS_VARIABLE,
-    RETAINED_POLICY,
-    SERVICE_REPAIRS_VARIABLE,
-    SUPERVISOR_VARIABLE,
-    WEB_REPAIRS_VARIABLE,
-)
+from aether_infra.cluster.markers import RETAINED_POLICY
 from aether_infra.cluster.resource_types import argument_has_role, has_role
 from aether_infra.config.summary import SECRET
 from aether_infra.review.finding import Finding, destructive, note
@@ -71,10 +65,6 @@ def _list_previous_secrets(plan: Plan, changed: list[ResourceChange]) -> set[str
         edit.subject.removeprefix(SECRET)
         for edit in edits
         if edit.subject.startswith(SECRET) and edit.outcome != "added"
-        if edit.subject not in {SECRET + SUPERVISOR_VARIABLE, SECRET + REPAIRS_VARIABLE}
-        or edit.outcome == "removed"
-        # The other archives come and go with the room for them. Their secret stays, because it also holds the agent.
-        if edit.subject not in {SECRET + WEB_REPAIRS_VARIABLE, SECRET + SERVICE_REPAIRS_VARIABLE}
     }
 
 

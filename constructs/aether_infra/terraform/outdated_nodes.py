@@ -15,7 +15,6 @@ from constructs import Construct
 
 from aether_infra.cluster.machine import Machine
 from aether_infra.terraform.builtin import ListCheck
-from aether_infra.terraform.scripts import add_script
 from aether_infra.terraform.strings import to_expression, to_token
 
 
@@ -31,19 +30,13 @@ def add_revision(
         settings: the VM's other ignored arguments, such as its size.
     """
     # Terraform hashes only the parts that can contain references, so that the stack has no extra copy of the scripts.
-    scripts = {"login": machine.login_script, "secrets": machine.secrets_script}
-    variable = [
-        machine.image,
-        machine.environment,
-        *(script and add_script(scope, f"revision-{name}", script) for name, script in scripts.items()),
-    ]
-    # The content of a stored program counts, and not its version, which a revert changes.
+    variable = [machine.image, machine.environment, machine.login_script, machine.secrets_script]
+    # The bundle's digest counts, and not its place in the store, which a revert can change.
+    bundle = machine.bundle and evolve(machine.bundle, script="")
     constant = render(
-        evolve(machine, downloads={}, image="", environment={}, login_script="", secrets_script="")
+        evolve(machine, bundle=bundle, image="", environment={}, login_script="", secrets_script="")
     )
-    # On a line of its own, a new digest is a short diff.
-    digest = add_script(scope, "revision-digest", sha256(constant.encode()).hexdigest())
-    values = to_expression([digest, *variable, *settings])
+    values = to_expression([sha256(constant.encode()).hexdigest(), *variable, *settings])
     # The values may be sensitive, which would hide the warning. Their hash is not.
     return TerraformLocal(
         scope, "revision", to_token(f"nonsensitive(sensitive(sha256(jsonencode({values}))))")

@@ -2,10 +2,6 @@
 
 Startup scripts, node settings and values from `aether.toml` contain these sequences. The functions here escape them, so
 that Terraform evaluates to exactly the original string. cdktf tokens, such as `bucket.arn`, are still interpolated.
-
-A string with tokens becomes a single Terraform expression that starts with `${/*}*/`. cdktf renders a token without its
-`${…}` until it sees the expression's first closing brace, but inside quotes a token needs them. The comment supplies
-that brace.
 """
 
 from __future__ import annotations
@@ -13,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Mapping
+from functools import cache
 from typing import Any
 
 import jsii
@@ -32,17 +29,39 @@ from aether_infra.cluster.tokens import (
     LIST_TOKEN,
     MAP_TOKEN,
     NO_TOKEN_AHEAD,
+    NUMBER_TOKEN,
     TOKEN,
     as_reference,
     is_unknown_number,
 )
-from aether_infra.template import LONG_TEXT, MARK, jsonencode, quote_literal
+from aether_infra.template import LONG_TEXT, jsonencode, quote_literal
+
+
+def interpolate(expression: str) -> str:
+    """Enclose an expression in `${…}`. Its tokens must be inside quotes, as `to_expression` writes them.
+
+    After a `${`, cdktf renders a token without its own `${…}`, which it needs inside quotes. So the opening is a token
+    too, which cdktf does not inspect. cdktf resolves numbers after strings, so each number becomes a string token.
+    """
+    expression = NUMBER_TOKEN.sub(_as_string_token, expression)
+    opening = _opening_token() if TOKEN.search(expression) else "${"
+    return f"{opening}{expression}}}"
+
+
+def _as_string_token(number: re.Match[str]) -> str:
+    value = float(number[0])
+    return Token.as_string(value) if Token.is_unresolved(value) else number[0]
+
+
+@cache
+def _opening_token() -> str:
+    return Token.as_string(Token.as_any("${"))
 
 
 def escape_template(text: str) -> str:
     """Escape a string, which may contain tokens, for use as a resource argument."""
     if TOKEN.search(text) and "${" in TOKEN.sub("{", text):
-        return f"${{{MARK}{_quote(text)}}}"
+        return interpolate(_quote(text))
     return re.sub(rf"{NO_TOKEN_AHEAD}\$\{{", "$${", text).replace("%{", "%%{")
 
 
@@ -50,7 +69,7 @@ def encode_json(value: Any) -> str:
     """Encode a value, which may contain tokens of any type, exactly as Terraform's `jsonencode` does."""
     expression = to_expression(value)
     if TOKEN.search(expression):
-        return f"${{{MARK}jsonencode({_hide_long_text(expression)})}}"
+        return interpolate(f"jsonencode({_hide_long_text(expression)})")
     return escape_template(jsonencode(value))
 
 
@@ -62,7 +81,7 @@ def _hide_long_text(expression: str) -> str:
 
 def encode_base64(text: str, *, gzip: bool = False) -> str:
     """Encode a string, which may contain tokens, as base64. `gzip` compresses it first."""
-    return f"${{{MARK}{'base64gzip' if gzip else 'base64encode'}({_quote(text)})}}"
+    return interpolate(f"{'base64gzip' if gzip else 'base64encode'}({_quote(text)})")
 
 
 def resolve(scope: Construct, value: Any) -> Any:
@@ -82,7 +101,7 @@ def resolve_tokens(scope: Construct, value: str | float) -> str:
 
 def to_token(expression: str) -> str:
     """Wrap a Terraform expression in a token. Tokens within the expression must come from `to_expression`."""
-    return Token.as_string(Token.as_any(f"${{{MARK}{expression}}}"))
+    return Token.as_string(Token.as_any(interpolate(expression)))
 
 
 def defer(compute: Callable[[], object]) -> IResolvable:

@@ -23,9 +23,8 @@ from aether_infra.config.summary import (
     summarize_keys,
     summarize_nodes,
 )
-from aether_infra.template import MARK
 from aether_infra.terraform.stack import ClusterStack
-from aether_infra.terraform.strings import escape_template, to_expression
+from aether_infra.terraform.strings import escape_template, interpolate, to_expression
 from aether_infra.terraform.tree import stack_of
 
 
@@ -69,4 +68,4 @@ def _encode(subject: str, fact: Fact) -> tuple[str, str]:
 def _hide_at_apply(value: object) -> str:
     """An expression for `hide(value)`. A null has no digest."""
     text = to_expression(value) if isinstance(value, str) else f"jsonencode({to_expression(value)})"
-    return f'${{{MARK}format("{HIDDEN}%.{DIGEST_LENGTH}s", try(sha256({text}), ""))}}'
+    return interpolate(f'format("{HIDDEN}%.{DIGEST_LENGTH}s", try(sha256({text}), ""))')

@@ -9,6 +9,8 @@ from typing import Any
 
 import boto3
 import pytest
+from aether_infra.cluster.repairs import SERVICE, WEB
+from aether_infra.terraform.omitted_repairs import OmittedRepairs
 from cdktf import App, TerraformStack, TerraformVariable
 from cdktf_cdktf_provider_aws.ecs_task_definition import EcsTaskDefinition
 from cdktf_cdktf_provider_aws.provider import AwsProvider
@@ -25,9 +27,7 @@ from aether_infra.cli.main import run
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.markers import REPAIRS_VARIABLE, SUPERVISOR_VARIABLE
 from aether_infra.cluster.releases import DEFAULT_IMAGE
-from aether_infra.cluster.repairs import SERVICE, WEB
 from aether_infra.terraform.builtin import DataResource
-from aether_infra.terraform.omitted_repairs import OmittedRepairs
 from aether_infra.terraform.strings import encode_json
 from aether_infra.terraform.summary import record_summary
 

@@ -10,8 +10,6 @@ from typing import Any
 from attrs import frozen
 from launchers import evaluate_launcher
 
-from aether_infra.script_lines import inline_scripts
-
 SECRETS = {
     "AETHER_API_KEY": "own-key",
     "AETHER_API_KEYS": "operator-key:operator:service:ADMIN;own-key:aether-infra:service:OPERATOR",
@@ -44,7 +42,6 @@ class NodeDefinition:
 
 def read_core_nodes(stack: Mapping[str, Any]) -> list[NodeDefinition]:
     """Read the core nodes from the Terraform JSON of a stack."""
-    stack = inline_scripts(stack)
     resources = stack["resource"]
     if "aws_ecs_service" in resources:
         return _read_fargate(stack)
@@ -53,7 +50,6 @@ def read_core_nodes(stack: Mapping[str, Any]) -> list[NodeDefinition]:
 
 def read_worker(stack: Mapping[str, Any], name: str = "worker") -> NodeDefinition:
     """Read a worker from the Terraform JSON of a Fargate stack."""
-    stack = inline_scripts(stack)
     resources = stack["resource"]
     (service,) = (each for each in resources["aws_ecs_service"].values() if "service_registries" not in each)
     return _read_task(stack, service, host=name)

@@ -10,12 +10,12 @@ from http.client import HTTPResponse
 from pathlib import Path
 
 import pytest
+from aether_infra.cluster.java import read_repair_agent
 from cluster_scenarios import NEEDS_REAL_NODES
 from haproxy import read_response
 from servers import wait_for
 from single_node import KEY, Node, run_node
 
-from aether_infra.cluster.java import read_repair_agent
 from aether_infra.cluster.releases import DEFAULT_RELEASE
 
 pytestmark = [pytest.mark.real, NEEDS_REAL_NODES]

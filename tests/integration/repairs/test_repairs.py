@@ -12,13 +12,12 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import pytest
+from aether_infra.cluster.java import pack_agent, read_repair_agent
 from attrs import evolve, frozen
 from cluster_scenarios import MARKS, NEEDS_REAL_NODES, NODE_JAR
 from compile_java import find_jdk
 from previous_release import NO_HISTORY, has_release
 from released_agent import WITH_COLLISIONS, read_released_agent
-
-from aether_infra.cluster.java import pack_agent, read_repair_agent
 
 pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
 ONLY_LOOPBACK = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]

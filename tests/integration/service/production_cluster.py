@@ -15,6 +15,7 @@ from contextlib import contextmanager
 from http import HTTPStatus
 from pathlib import Path
 
+from aether_infra.cluster.repairs import ARCHIVES
 from attrs import evolve
 from database_steps import OBSERVATION_SECONDS, DatabaseSteps
 from faults import find_root
@@ -27,7 +28,6 @@ from standalone_cluster import StandaloneCluster
 
 from aether_infra.applications.jars import Blueprint
 from aether_infra.cluster.markers import REPAIRS_VARIABLE
-from aether_infra.cluster.repairs import ARCHIVES
 
 COLLISION = "BatchId collision"
 REJECTION = "password authentication failed"

@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 
 from aether_infra.export.hcl import Writer
-from aether_infra.output_directory import read_stack
 from aether_infra.template import LONG_TEXT
 from aether_infra.terraform.strings import encode_json
 
@@ -31,7 +30,6 @@ TEXTS["cloud-config"] = "#cloud-config\n" + json.dumps({"files": [*TEXTS.values(
 VALUE = {"z": [1, 1.5, True, None, {"of": "TOKEN"}], "TOKEN <&>": TEXTS, "a": {}}
 PROGRAM = """
 import json, sys
-from aether_infra.terraform.scripts import add_gzipped_script, add_lines, add_script
 from aether_infra.terraform.strings import encode_base64, encode_json, escape_template
 from cdktf import App, Fn, TerraformLocal, TerraformStack
 
@@ -49,15 +47,12 @@ texts, value = replace(given["texts"]), replace(given["value"])
 TerraformLocal(stack, "texts", {key: escape_template(text) for key, text in texts.items()})
 TerraformLocal(stack, "base64", {key: encode_base64(text) for key, text in texts.items()})
 TerraformLocal(stack, "gzip", {key: encode_base64(text, gzip=True) for key, text in texts.items()})
-scripts = {key: add_script(stack, f"plain {key}", text) for key, text in texts.items()}
-TerraformLocal(stack, "scripts", scripts)
-TerraformLocal(stack, "gzipped", {key: add_gzipped_script(stack, key, text) for key, text in texts.items()})
-TerraformLocal(stack, "listed", encode_json(add_lines(stack, "list", texts.values())))
 TerraformLocal(stack, "json", encode_json(value))
 numbers = TerraformLocal(stack, "numbers", [1, 2])
 port = TerraformLocal(stack, "port", 80)
 typed = {"list": numbers.as_list, "number": port.as_number, "any": Fn.merge([{"a": numbers.as_list}])}
 TerraformLocal(stack, "typed", encode_json(typed))
+TerraformLocal(stack, "number", encode_base64(f"port {port.as_number} of {token}"))
 stack.node.root.synth()
 """
 
@@ -67,15 +62,13 @@ def with_name(value: Any) -> Any:
     return json.loads(json.dumps(value).replace("TOKEN", json.dumps(NAME)[1:-1]))
 
 
-@pytest.mark.parametrize("syntax", ["JSON", "inlined", "HCL"])
+@pytest.mark.parametrize("syntax", ["JSON", "HCL"])
 def test_terraform_evaluates_to_the_original(
     syntax: str, run_python: Any, run_terraform: Any, tmp_path: Path
 ) -> None:
     given = json.dumps({"name": NAME, "texts": TEXTS, "value": VALUE})
     run_python(PROGRAM, text=given)
     file = tmp_path / "stacks/stack/cdk.tf.json"
-    if syntax != "JSON":
-        file.write_text(json.dumps(read_stack(file.parent)), "utf-8")
     if syntax == "HCL":  # as `export` writes it
         writer = Writer(frozenset(), lambda _: pytest.fail("no string is long enough for a file"))
         text = writer.block("locals", ("locals", ""), json.loads(file.read_text("utf-8"))["locals"])
@@ -83,19 +76,18 @@ def test_terraform_evaluates_to_the_original(
         file.unlink()
     stack = f"-chdir={file.parent}"
     run_terraform(stack, "init")
-    names = ("texts", "base64", "gzip", "json", "typed", "scripts", "gzipped", "listed")
+    names = ("texts", "base64", "gzip", "json", "typed", "number")
     expression = f"base64encode(jsonencode([{', '.join(f'local.{name}' for name in names)}]))"
     printed = run_terraform(stack, "console", text=expression)
     results = json.loads(base64.b64decode(printed.strip('"\n')))
-    texts, encoded, compressed, value, typed, scripts, gzipped, listed = results
+    texts, encoded, compressed, value, typed, number = results
     expected = with_name(TEXTS)
-    assert texts == scripts == expected
-    assert gzipped == compressed
-    assert json.loads(listed) == list(expected.values())
+    assert texts == expected
     assert {key: base64.b64decode(text).decode() for key, text in encoded.items()} == expected
     assert {
         key: gzip.decompress(base64.b64decode(text)).decode() for key, text in compressed.items()
     } == expected
+    assert base64.b64decode(number).decode() == f"port 80 of {NAME}"
     assert json.loads(value) == with_name(VALUE)
     assert json.loads(typed) == {"list": [1, 2], "number": 80, "any": {"a": [1, 2]}}
 

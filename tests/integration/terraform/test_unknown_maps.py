@@ -14,8 +14,6 @@ from cdktf import Testing, Token
 from real_terraform import find_mirror, terraform
 from team_stacks import TeamStack
 
-from aether_infra.script_lines import inline_scripts
-
 AWKWARD = 'it\'s "${x}" $(HOME) \\n é'
 ENVIRONMENT = {"GREETING": AWKWARD, "REGION": "overridden"}
 SECRET = "arn:aws:secretsmanager:eu-west-1:123456789012:secret:database"  # noqa: S105 - only a reference
@@ -88,7 +86,7 @@ def test_fargate_tasks_get_the_entries_and_may_read_the_secrets(
 ) -> None:
     stack, cluster = create_cluster("aws", "FargateCluster")
     cluster.add_sidecar("otel", image="otel:1", environment=map_variable(stack, "sidecar"))
-    document = inline_scripts(json.loads(Testing.synth(stack)))
+    document = json.loads(Testing.synth(stack))
     statements = only(document, "aws_iam_policy_document", "start-tasks", "data")["statement"]
     [statement] = [each for each in statements if each["sid"] == "ReadSecretsOfMap"]
     expressions = [only(document, "aws_ecs_task_definition")["container_definitions"], statement["resources"]]
@@ -108,7 +106,7 @@ def test_pods_get_the_entries_in_a_plan_of_the_real_provider(tmp_path: Path) -> 
     mirror = find_mirror("hashicorp/kubernetes")
     stack, workload = create_cluster("kubernetes", "AetherWorkload", "tags", "pod_annotations")
     workload.add_sidecar("otel", image="otel:1", environment=map_variable(stack, "sidecar"))
-    document = inline_scripts(json.loads(Testing.synth(stack)))
+    document = json.loads(Testing.synth(stack))
     pods, settings = only(document, "kubernetes_stateful_set_v1"), only(document, "kubernetes_config_map_v1")
     del pods["spec"]["update_strategy"]  # The rollout gate needs a cluster.
     resources = {
@@ -145,7 +143,7 @@ def test_pods_get_the_entries_in_a_plan_of_the_real_provider(tmp_path: Path) -> 
 
 def test_a_vm_prints_the_entries_into_its_environment_file(tmp_path: Path) -> None:
     stack, _ = create_cluster("gcp", "VmCluster")
-    document = inline_scripts(json.loads(Testing.synth(stack)))
+    document = json.loads(Testing.synth(stack))
     binding = only(document, "google_secret_manager_secret_iam_member", "of-map")
     user_data, names = evaluate(
         tmp_path,
@@ -173,7 +171,7 @@ def test_a_vm_prints_the_entries_into_its_environment_file(tmp_path: Path) -> No
 
 def test_azure_identities_get_one_role_per_secret(tmp_path: Path) -> None:
     stack, _ = create_cluster("azure", "AksCluster")
-    document = inline_scripts(json.loads(Testing.synth(stack)))
+    document = json.loads(Testing.synth(stack))
     url = "https://shop.vault.azure.net/secrets/db"
     secrets = {"A": url, "B": f"{url}/0123", "C": "kubernetes:database/password"}
     lookup = only(document, "azurerm_resources", "of-map", "data")
@@ -195,7 +193,7 @@ def test_add_tags_takes_a_map_variable(
 ) -> None:
     stack, _ = create_cluster(cloud, "VmCluster")
     import_module(f"aether_infra.{cloud}").add_tags(stack, map_variable(stack, "tags"))
-    document = inline_scripts(json.loads(Testing.synth(stack)))
+    document = json.loads(Testing.synth(stack))
     tags = evaluate(
         tmp_path, document, only(document, type_)[argument], tags={"team": "shop", "Cost Center": "4711"}
     )
@@ -219,7 +217,7 @@ def test_add_tags_takes_a_map_variable(
 )
 def test_terraform_rejects_invalid_entries(values: dict[str, Any], message: str, tmp_path: Path) -> None:
     stack, _ = create_cluster("aws", "FargateCluster")
-    document = inline_scripts(json.loads(Testing.synth(stack)))
+    document = json.loads(Testing.synth(stack))
     guard = {"resource": {"terraform_data": {"names": only(document, "terraform_data", "variable-checks")}}}
     plan(tmp_path, document, guard, environment=ENVIRONMENT)
     with pytest.raises(AssertionError) as error:
@@ -232,7 +230,7 @@ def test_terraform_rejects_one_unknown_value_that_is_not_a_secret_reference(tmp_
     host = stack.add_variable("host")
     host.add_override("sensitive", value=True)
     stack.add_cluster("orders", secrets={"HOST": host.string_value})
-    document = inline_scripts(json.loads(Testing.synth(stack)))
+    document = json.loads(Testing.synth(stack))
     guard = {"resource": {"terraform_data": {"checks": only(document, "terraform_data", "variable-checks")}}}
     plan(tmp_path, document, guard, host="projects/shop/secrets/host/versions/1")
     with pytest.raises(AssertionError, match=r"HOST\.\s+Use\s+environment="):

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from aether_infra.cluster.compat_frozen_scripts import frozen_supervisor
 from attrs import frozen
 from guests.guest import NEEDS_GUESTS, Guest
 from guests.network import Network, run_network
@@ -31,7 +32,6 @@ from synthesis import synthesized_stacks
 from vm_services import SECRETS
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.compat_frozen_scripts import frozen_supervisor
 
 pytestmark = [pytest.mark.emulated, pytest.mark.real, NEEDS_GUESTS, pytest.mark.timeout(3600)]
 

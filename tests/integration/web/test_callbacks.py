@@ -6,10 +6,9 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from aether_infra.cluster.java import read_repair_agent, read_web_repairs
 from cluster_scenarios import NEEDS_REAL_NODES, NODE_JAR
 from compile_java import find_jdk
-
-from aether_infra.cluster.java import read_repair_agent, read_web_repairs
 
 pytestmark = [pytest.mark.real, NEEDS_REAL_NODES]
 AS_BEFORE = "thrown at the resolver, resolved false"

@@ -12,9 +12,9 @@ import shlex
 from collections.abc import Iterator
 from typing import Any
 
+from aether_infra.cluster.repairs import ARCHIVES
 from vm_services import KEYS
 
-from aether_infra.cluster.repairs import ARCHIVES
 from guests.guest import Guest
 from guests.seeds import CLUSTER, VmStack, localize
 

@@ -14,12 +14,11 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 import vm_services
+from aether_infra.compat.frozen_scripts.archive import pack, unpack_script
+from aether_infra.compat.frozen_scripts.unpack import unpack
 from attrs import field, frozen
 from real_terraform import terraform_environment
 from servers import TIMEOUT_SECONDS
-
-from aether_infra.compat.frozen_scripts.archive import pack, unpack_script
-from aether_infra.compat.frozen_scripts.unpack import unpack
 
 CLUSTER = "shop"
 SUBNET = "10.0.128"

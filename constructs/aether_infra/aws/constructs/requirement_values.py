@@ -99,7 +99,6 @@ class Values:
         return (text + template).replace("$${", "${")  # IAM's own variables, such as ${aws:username}
 
     def _describe_expression(self, expression: str) -> str:
-        expression = expression.removeprefix("/*}*/")
         if found := ATTRIBUTE.fullmatch(expression):
             data, type_, name, attribute = found.groups()
             block = self._find_block(type_, name, is_data=bool(data))
@@ -258,7 +257,7 @@ def _read_region(provider: TerraformProvider | None) -> str | None:
 def _find_closing_brace(template: str, start: int) -> int:
     """The end of the interpolation whose expression begins at `start`."""
     depth = 1
-    for brace in re.finditer(r"/\*}\*/|[{}]", template[start:]):
+    for brace in re.finditer(r"[{}]", template[start:]):
         depth += {"{": 1, "}": -1}.get(brace[0], 0)
         if not depth:
             return start + brace.start()
