@@ -46,11 +46,6 @@ from aether_infra.synth import synthesize
 @yes_option
 @click.option("--allow-destructive", is_flag=True, help="Apply a plan even if it has destructive changes.")
 @click.option(
-    "--allow-fewer-repairs",
-    is_flag=True,
-    help="Apply a plan after which the nodes have no room for some repairs.",
-)
-@click.option(
     "--allow-host-takeover",
     is_flag=True,
     help="Apply a plan even if another rule of listener_arn serves the cluster's host name.",
@@ -73,7 +68,6 @@ def command(
     full_plan: bool,
     yes: bool,
     allow_destructive: bool,
-    allow_fewer_repairs: bool,
     allow_host_takeover: bool,
     allow_new_requirements: bool,
     ignore_existing: bool,
@@ -113,7 +107,6 @@ def command(
                     show=partial(show_plan, full=full_plan),
                     confirm=lambda question: yes or click.confirm(printable(question), abort=True, err=True),
                     allow_destructive=allow_destructive,
-                    allow_fewer_repairs=allow_fewer_repairs,
                     allow_host_takeover=allow_host_takeover,
                     allow_new_requirements=allow_new_requirements,
                     ignore_existing=ignore_existing,

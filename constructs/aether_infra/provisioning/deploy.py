@@ -43,7 +43,6 @@ class Deployment:
     confirm: Callable[[str], object]
     """Asks a question, and raises an exception unless the operator agrees."""
     allow_destructive: bool = False
-    allow_fewer_repairs: bool = False
     allow_host_takeover: bool = False
     allow_new_requirements: bool = False
     ignore_existing: bool = False
@@ -77,7 +76,6 @@ class Deployment:
         """The confirmations that were given. A remedy without them would lead back to an earlier refusal."""
         flags = {
             "--allow-destructive": self.allow_destructive,
-            refusals.ALLOW_FEWER_REPAIRS: self.allow_fewer_repairs,
             refusals.ALLOW_HOST_TAKEOVER: self.allow_host_takeover,
             "--allow-new-requirements": self.allow_new_requirements,
         }
@@ -230,13 +228,8 @@ def check_reviews(
         if review.plan.errored:
             raise _refuse_protected(section, stack, review.plan)
     kinds = {each.kind for _, review in reviews for each in review.findings if each.is_destructive}
-    if refusals.ALLOW_FEWER_REPAIRS in accepted:
-        kinds.discard(LOST_REPAIRS)
-    if allow_destructive or not kinds:
-        return
-    if kinds == {LOST_REPAIRS}:
-        raise refusals.repairs_lost(section, accepted)
-    raise refusals.destructive_plan(section, kinds, accepted)
+    if kinds and not allow_destructive:
+        raise refusals.destructive_plan(section, kinds, accepted)
 
 
 def _refuse_protected(section: CloudSection, stack: TerraformStack, plan: Plan) -> BlockedError:

@@ -26,7 +26,6 @@ from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.selection import section_options
 
-ALLOW_FEWER_REPAIRS: Final = "--allow-fewer-repairs"
 ALLOW_HOST_TAKEOVER: Final = "--allow-host-takeover"
 
 # The environment
@@ -203,14 +202,6 @@ def destructive_plan(section: CloudSection, kinds: Iterable[str], accepted: Sequ
     return BlockedError(
         f"this plan is destructive ({', '.join(sorted(kinds))}), so it was not applied",
         remedies=[Remedy("To accept that", [_cli(section, "deploy", *accepted, "--allow-destructive")])],
-    )
-
-
-def repairs_lost(section: CloudSection, accepted: Sequence[str]) -> BlockedError:
-    """The nodes would have no room for an archive of repairs that they have. The finding says how to keep it."""
-    return BlockedError(
-        "the nodes would lose repairs of Aether, so this plan was not applied",
-        remedies=[Remedy("To accept that", [_cli(section, "deploy", *accepted, ALLOW_FEWER_REPAIRS)])],
     )
 
 
