@@ -7,7 +7,7 @@ from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from aether_infra.cluster.supervisor import read_source
+from supervisor_files import confine, read_source
 
 SCRIPTS = (
     "timeouts.sh",
@@ -19,6 +19,8 @@ SCRIPTS = (
     "repair-node.sh",
     "watch-node.sh",
 )
+SOURCE = confine("".join(map(read_source, SCRIPTS))) + "includes() { false; }\n"
+"""Only these scripts are loaded, because the tests run thousands of pods."""
 REVISION = "own-revision"
 SILENT = "silent"
 UNNAMED = "unnamed"
@@ -52,15 +54,13 @@ def run_supervisor(command: str, ordinal: int, peers: tuple[str, ...], files: st
         peers: for each pod, the paths that it serves, such as `live member`, or `SILENT` if requests time out.
         files: the files that exist, such as `joined health/ready`.
     """
-    source = "".join(read_source(name) for name in SCRIPTS)
-    source = source.replace("/tmp/", "./").replace("/data/", "./")  # noqa: S108 - in the container
     hosts = {f"pod{number}": paths for number, paths in enumerate(peers)}
     environment = {
         "CLUSTER_PEERS": ",".join(f"{host}:{host}:1" for host in hosts),
         "CORE_MAX": str(len(peers)),
         "LIVENESS_PATH": "/live",
         "NODE_ID": f"pod{ordinal}",
-        "OPTIONAL_SCRIPTS": "gate-pod.sh",
+        "SANDBOX": ".",
         "SLOT_REVISION": REVISION,
     }
     with TemporaryDirectory() as directory:
@@ -68,7 +68,7 @@ def run_supervisor(command: str, ordinal: int, peers: tuple[str, ...], files: st
         for name in files.split():
             Path(directory, name).touch()
         done = subprocess.run(
-            ["sh", "-c", source + NETWORK + command],
+            ["sh", "-c", SOURCE + NETWORK + command],
             cwd=directory,
             env=environment | hosts,
             capture_output=True,

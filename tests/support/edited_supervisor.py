@@ -1,26 +1,37 @@
-"""Lets a test edit the files of the supervisor, without leaving the result in a cache."""
+"""Bundles that differ from the shipped one: that of another release, and one that a store has damaged."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Iterator
+from contextlib import contextmanager
+from unittest.mock import patch
 
-import pytest
-
-from aether_infra.cluster import start_command, supervisor
-from aether_infra.terraform import scripts
-
-CACHED = (
-    (supervisor, "_read_code"),
-    (supervisor, "render_script"),
-    (supervisor, "render_supervisor"),
-    (start_command, "render_supervisor"),
-    (scripts, "_list_files"),
-)
+from aether_infra.bundle import archive
 
 
-def edit_supervisor(monkeypatch: pytest.MonkeyPatch, edit: Callable[[str, str], str]) -> None:
-    """Replace the source of each file with `edit(name, source)`."""
-    read_source = supervisor.read_source
-    monkeypatch.setattr(supervisor, "read_source", lambda name: edit(name, read_source(name)))
-    for module, name in CACHED:
-        monkeypatch.setattr(module, name, getattr(module, name).__wrapped__)
+@contextmanager
+def change_bundle(code: str = "# Another release.") -> Iterator[bytes]:
+    """Yield a bundle whose supervisor first runs a line of shell. Stacks that are synthesized meanwhile deploy it.
+
+    With `exit 1`, the bundle has the right digest, but no node starts.
+    """
+    files = archive.list_files()
+    files["supervisor/start.sh"] = f"{code}\n".encode() + files["supervisor/start.sh"]
+    try:
+        with patch.object(archive, "list_files", return_value=files):
+            forget_bundle()
+            yield archive.pack_bundle()
+    finally:
+        forget_bundle()
+
+
+def forget_bundle() -> None:
+    archive.pack_bundle.cache_clear()
+    archive.digest_bundle.cache_clear()
+
+
+def damage_bundle(bundle: bytes) -> bytes:
+    """Change one letter of a comment. The result would still run, so only its digest reveals the damage."""
+    damaged = bundle.replace(b"entry point", b"entry paint", 1)
+    assert damaged != bundle
+    return damaged

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import math
-import re
 import shutil
 import subprocess
 import tomllib
@@ -13,10 +12,10 @@ from itertools import pairwise
 from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
 
-from aether_infra.cluster.supervisor import STANDALONE_SCRIPTS, render_supervisor
 from application_api import RefusedError
 from faulty_aether import FaultyCluster
 from simulation import SHELL_PATH, Simulation, send_reply
+from supervisor_files import confine, load_functions
 
 from aether_infra.cluster.cluster import AetherCluster
 
@@ -68,8 +67,10 @@ class SimulatedWorker:
         self._parts: dict[subprocess.Popen[str], float] = {}
         for directory in ("health", "worker/jars"):
             (self.tmp / directory).mkdir(parents=True)
-        script = render_supervisor(STANDALONE_SCRIPTS[:-1]) + HOOKS
-        (self.tmp / "supervisor.sh").write_text(re.sub("/(tmp|data)/", f"{self.tmp}/", script))
+        (self.tmp / "supervisor.sh").write_text(
+            load_functions(self.tmp, "worker", repairs="on") + confine(HOOKS)
+        )
+        (self.tmp / "repair-agent.txt").write_text("loaded\napplied\n")
         (self.tmp / "standalone-agent.txt").write_text(f"loaded\n{agent_report}\n")
         self._start_process()
         simulation.workers.append(self)

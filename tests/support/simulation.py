@@ -10,7 +10,6 @@ from __future__ import annotations
 import json
 import os
 import random
-import re
 import shlex
 import shutil
 import subprocess
@@ -25,6 +24,7 @@ from aether_server import base
 from application_api import RefusedError
 from faulty_aether import Fault, FaultyCluster
 from prerequisites import require_linux
+from supervisor_files import confine, load_functions
 
 from aether_infra.applications import (
     attempt,
@@ -39,9 +39,7 @@ from aether_infra.applications import (
 )
 from aether_infra.applications.desired import Record
 from aether_infra.applications.repository import checksum
-from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.protocol import COPY_ID_PREFIX
-from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, render_supervisor
 from aether_infra.operations import worker_health
 from aether_infra.remote import management_api
 from aether_infra.remote.management_api import ApiError, ManagementApi, NoResponseError
@@ -330,9 +328,8 @@ class Simulation:
             send_reply(shell, self.directory, response)
 
     def _start_shell(self) -> subprocess.Popen[str]:
-        functions = render_supervisor(FIXED_ID_SCRIPTS[:-1], ALPHA)
         script = self.directory / "supervisor.sh"
-        script.write_text(re.sub("/(tmp|data)/", f"{self.directory}/", functions + HOOKS))
+        script.write_text(load_functions(self.directory) + confine(HOOKS))
         environment = {
             "PATH": SHELL_PATH,
             "FLAGS": str(self.directory / "flags"),

@@ -12,13 +12,14 @@ from pathlib import Path
 from unittest.mock import patch
 
 import httpx
-from aether_infra.cluster.java import build_agent, pack_jar
 from attrs import frozen
 from cluster_scenarios import NODE_JAR
 from compile_java import find_jdk
 from real_nodes import OPTIONS, find_java
 from servers import reserve_port, run_server, wait_for
 
+from aether_infra.applications.packing import pack_jar
+from aether_infra.bundle.archive import REPAIRS_JAR
 from aether_infra.cli.bundled import DEMO
 from aether_infra.cli.main import run
 from aether_infra.cluster.cluster import AetherCluster
@@ -93,8 +94,7 @@ def run_node(
     environment = cluster.environment(f"node-1:127.0.0.1:{ports.cluster}", "node-1")
     environment |= {"CORE_MAX": "1", "AETHER_API_KEYS": f"{KEY}:admin:service:ADMIN"}
     (directory / "node.toml").write_text(environment["NODE_SETTINGS"], "utf-8")
-    (directory / "agent.jar").write_bytes(build_agent("StandaloneAgent"))
-    command = [find_java(), *OPTIONS, *options, "-Xmx512m", "-javaagent:agent.jar=agent.txt"]
+    command = [find_java(), *OPTIONS, *options, "-Xmx512m", f"-javaagent:{REPAIRS_JAR}=standalone:agent.txt"]
     command += ["-jar", Path(node_jar or NODE_JAR).resolve(), "--config=node.toml"]
     log_file = directory / "node.log"
     with (

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import subprocess
 from collections.abc import Callable, Collection
 from pathlib import Path
@@ -15,9 +14,9 @@ from typing import Any
 
 from attrs import define, field
 from prerequisites import require_linux
+from supervisor_files import confine, load_functions
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, render_supervisor
 
 CORE = ("node-1", "node-2", "node-3")
 MAIN = r"""
@@ -118,7 +117,7 @@ class SupervisedCluster:
         """Start a container."""
         directory = self.directory / node_id
         (directory / "health").mkdir(parents=True)
-        script = re.sub("/(tmp|data)/", f"{directory}/", render_supervisor(FIXED_ID_SCRIPTS[:-1]) + MAIN)
+        script = load_functions(directory) + confine(MAIN)
         cluster = AetherCluster(name="test")
         environment = cluster.environment(cluster.peers({each: each for each in CORE}), node_id)
         (directory / "supervisor.sh").write_text(script, "utf-8")

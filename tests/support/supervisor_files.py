@@ -1,0 +1,60 @@
+"""The supervisor's files as nodes get them, and a copy whose `/tmp` and `/data` are a directory of the test."""
+
+from __future__ import annotations
+
+import atexit
+import re
+import shlex
+import shutil
+from functools import cache
+from pathlib import Path, PurePosixPath
+from tempfile import mkdtemp
+
+from aether_infra.bundle.archive import list_files
+from aether_infra.cluster.dialects import ALPHA, Dialect
+from aether_infra.cluster.tags import Role
+
+RUN_MAIN_PROGRAM = '. "$SUPERVISOR/$MAIN_PROGRAM"\n'
+SKIP_WITHOUT_KEYS = '[ -n "$AETHER_API_KEY$AETHER_API_KEYS$AETHER_CLIENT_KEY" ] || return 0\n'
+"""Merging the API keys would take a third of the time of a short run."""
+
+
+@cache
+def read_sources() -> dict[str, str]:
+    """The text of each script and awk program, by its path in the supervisor's directory."""
+    files = {name: content for name, content in list_files().items() if name.startswith("supervisor/")}
+    return {name.partition("/")[2]: content.decode() for name, content in sorted(files.items())}
+
+
+def read_source(name: str) -> str:
+    """The text of the one file with that name, in any directory."""
+    (text,) = (text for path, text in read_sources().items() if PurePosixPath(path).name == name)
+    return text
+
+
+def confine(script: str) -> str:
+    """Move the files of a script to the directory `$SANDBOX`."""
+    return re.sub("/(tmp|data)/", "${SANDBOX}/", script)
+
+
+@cache
+def write_confined_supervisor() -> Path:
+    """Write the files once for all tests of this process, and return their directory."""
+    parent = Path(mkdtemp(prefix="bundle-"))
+    atexit.register(shutil.rmtree, parent, ignore_errors=True)
+    for name, text in read_sources().items():
+        path = parent / "supervisor" / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        prefix = SKIP_WITHOUT_KEYS if name == "common/join-keys.sh" else ""
+        path.write_text(prefix + (confine(text) if path.suffix == ".sh" else text), "utf-8")
+    return parent / "supervisor"
+
+
+def load_functions(
+    sandbox: Path | str, role: Role = "core", dialect: Dialect = ALPHA, repairs: str = "none"
+) -> str:
+    """Shell code that does what `start.sh` does before it runs the main program. It keeps the script's arguments."""
+    start = read_source("start.sh")
+    assert start.endswith(RUN_MAIN_PROGRAM)
+    code = start.removesuffix(RUN_MAIN_PROGRAM).replace("${0%/*}", str(write_confined_supervisor()))
+    return f'SANDBOX={shlex.quote(str(sandbox))}\nset -- {role} {dialect.name} {repairs} "$@"\n{code}'
