@@ -78,6 +78,11 @@ class Namespace(KubernetesResource):
         """Name of the namespace. Referencing it adds a dependency on the namespace."""
         return f"${{length({self.fqn}) > 0 ? {self.fqn}[0].metadata[0].name : {self._name}}}"
 
+    @property
+    def planned_name(self) -> str:
+        """Name of the namespace, for a data source that must be read during the plan. It adds no dependency."""
+        return f"${{{self._name}}}" if Token.is_unresolved(self._given_name) else self._given_name
+
     def pin_cluster(self, *, from_environment: bool, selected_in: str = "[cloud.kubernetes]") -> None:
         """Fail the plan if the kubeconfig points to a different Kubernetes cluster than at the first deployment.
 

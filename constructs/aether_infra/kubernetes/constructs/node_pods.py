@@ -5,14 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from attrs import field, frozen
-from constructs import Construct
+from attrs import frozen
 
+from aether_infra.bundle.archive import digest_bundle
+from aether_infra.bundle.start_command import list_supervisor_arguments, start_command
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.node_settings import DATA_PATH
-from aether_infra.cluster.start_command import pod_command, supervisor_source
 from aether_infra.cluster.tags import POOL_LABEL, Role, node_tags
 from aether_infra.kubernetes.constructs.blocks import merge_blocks
+from aether_infra.kubernetes.constructs.bundle import (
+    BUNDLE_MOUNT,
+    describe_bundle_volume,
+    find_bundle_problems,
+)
 from aether_infra.kubernetes.constructs.node_secrets import NodeSecrets
 from aether_infra.kubernetes.constructs.placement import Placement
 from aether_infra.kubernetes.constructs.pod import (
@@ -32,7 +37,6 @@ from aether_infra.kubernetes.names import (
     node_labels,
     object_labels,
 )
-from aether_infra.terraform.launcher import launcher_template
 from aether_infra.terraform.strings import escape_template
 
 MIN_ZONES: Final = 3
@@ -49,7 +53,6 @@ CSI_DRIVER: Final = "secrets-store.csi.k8s.io"
 class NodePods:
     """What shapes the pods of both roles. `AetherWorkload` describes most of these values."""
 
-    scope: Construct
     cluster: AetherCluster
     namespace: str
     image: str
@@ -66,7 +69,6 @@ class NodePods:
     resources: Mapping[str, Mapping[str, str]]
     labels: Mapping[str, str]
     annotations: Mapping[str, str]
-    _launchers: dict[Role, str] = field(factory=dict, init=False)
 
     def template(self, role: Role, pod: Mapping[str, Any] | None) -> dict[str, Any]:
         """Return a role's pod template, with additional arguments of its `spec`."""
@@ -78,6 +80,11 @@ class NodePods:
         if Placement(pod, metadata["labels"], self.namespace).has_anti_affinity:
             defaults["affinity"] = None
         return {"metadata": metadata, "spec": merge_blocks(defaults, pod)}
+
+    def find_problems(self, argument: str, pod: Mapping[str, Any] | None) -> Iterator[str]:
+        """Yield a problem if an argument leaves the pods without their bundle."""
+        if pod:
+            yield from find_bundle_problems(argument, merge_blocks(self._spec("core"), pod))
 
     def find_removals(self, argument: str, pod: Mapping[str, Any] | None) -> Iterator[str]:
         """Yield a warning for each default that the pods of both roles depend on, and that an argument removes."""
@@ -100,6 +107,13 @@ class NodePods:
 
     def _metadata(self, role: Role) -> dict[str, Any]:
         cluster = self.cluster
+        # The runtime manager compares only this digest, because an admission webhook may rewrite a pod's command.
+        inputs = (
+            self.image,
+            self.secrets.revision,
+            digest_bundle(),
+            *list_supervisor_arguments(cluster, role),
+        )
         return {
             "labels": {
                 **self.labels,
@@ -112,7 +126,7 @@ class NodePods:
                 "cluster-autoscaler.kubernetes.io/safe-to-evict": str(role != "core").lower(),
                 **self.annotations,
                 # With the peers in the digest, a scale-in would restart one pod while it deletes others.
-                SETTINGS_ANNOTATION: self.settings.digest(self.image, self.secrets.revision, without=PEERS),
+                SETTINGS_ANNOTATION: self.settings.digest(*inputs, without=PEERS),
             },
         }
 
@@ -146,7 +160,7 @@ class NodePods:
             "image": self.image,
             # The pods of one host share its images, including those that were loaded without a registry.
             "image_pull_policy": "IfNotPresent" if self.single_host else pull_policy(self.image),
-            "command": self._command(role),
+            "command": [escape_template(word) for word in start_command(cluster, role)],
             "resources": self.resources,
             "port": [
                 {"name": "application", "container_port": ports.application},
@@ -175,13 +189,6 @@ class NodePods:
             "volume_mount": list(self._mounts()),
         }
 
-    def _command(self, role: Role) -> list[str]:
-        shell, option, _, *arguments = map(escape_template, pod_command(self.cluster, ""))
-        if role not in self._launchers:
-            source = supervisor_source(self.cluster, role, on_kubernetes=True)
-            self._launchers[role] = launcher_template(self.scope, f"{role}-supervisor", source)
-        return [shell, option, self._launchers[role], *arguments]
-
     def _environment(self, role: Role) -> dict[str, Any]:
         node_id = {"name": "NODE_ID", "value_from": {"field_ref": {"field_path": "metadata.name"}}}
         own = {"env": [node_id, SLOT_REVISION] if role == "core" else [node_id], "env_from": []}
@@ -193,6 +200,7 @@ class NodePods:
         if role != "core":  # A core node has a volume claim of this name.
             yield {"name": "data", "empty_dir": {}}
         yield {"name": "tmp", "empty_dir": {}}
+        yield describe_bundle_volume()
         # Running pods notice new core nodes in this file, and restart one at a time (see `resize-cluster.sh`).
         peers = {"name": self.settings.name, "items": [{"key": "CLUSTER_PEERS", "path": "peers"}]}
         yield {"name": "peers", "config_map": peers}
@@ -206,6 +214,7 @@ class NodePods:
     def _mounts(self) -> Iterator[dict[str, Any]]:
         yield {"name": "data", "mount_path": DATA_PATH}
         yield {"name": "tmp", "mount_path": "/tmp"}  # noqa: S108 - in the container
+        yield dict(BUNDLE_MOUNT)
         yield {"name": "peers", "mount_path": "/run/aether", "read_only": True}
         if self.mounts_secrets:  # The driver syncs the Secret only while a container mounts this volume.
             yield {"name": "secrets", "mount_path": "/run/secrets/aether", "read_only": True}

@@ -4,25 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import cached_property
-from hashlib import sha256
 from typing import Any, Final
 
 from cdktf import Annotations
 from constructs import Construct
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.tokens import contains_token
 from aether_infra.kubernetes.constructs.pod import FOREIGN_ANNOTATIONS
 from aether_infra.kubernetes.constructs.resource import KubernetesResource, merge_unknown_maps
 from aether_infra.kubernetes.names import HEADLESS_SERVICE, REVISION_ANNOTATION, STATEFUL_SET, node_labels
 from aether_infra.terraform.final_arguments import FinalArguments
-from aether_infra.terraform.launcher import digest_launcher
 from aether_infra.terraform.unknown_maps import split_map
 
 ROLLOUT_MINUTES: Final = 10
 """How long Terraform waits for each core node, including provisioning its VM and volume and pulling the image."""
-MAX_LITERAL_LENGTH: Final = 1000
-"""A longer string, such as the supervisor, is represented in the revision by its hash."""
 ROLLING_UPDATE: Final = {"type": "RollingUpdate", "rolling_update": {"partition": 0}}
 OWN_STRATEGY: Final = (
     "update_strategy is overridden, so Terraform does not pause an update while a core node is down. "
@@ -127,12 +122,12 @@ class StatefulSet(KubernetesResource):
         return FinalArguments(self, "final", self, self._describe).reference
 
     def _describe(self, block: dict[str, Any]) -> dict[str, Any]:
-        template = _shorten(self, block["spec"]["template"])
+        template = _select_hashed(block["spec"]["template"])
         annotations = self.arguments["spec"]["template"]["metadata"]["annotations"]
         _, unknown = split_map(annotations)
         if unknown:
             # Annotations that are unknown until apply have become one expression, which includes the revision.
-            template["metadata"]["annotations"] = merge_unknown_maps(_shorten(self, annotations))
+            template["metadata"]["annotations"] = merge_unknown_maps(_select_hashed(annotations))
         return {
             "template": template,
             "is_gated": not self._has_own_strategy,
@@ -140,16 +135,10 @@ class StatefulSet(KubernetesResource):
         }
 
 
-def _shorten(scope: Construct, value: Any) -> Any:
-    """A template without its revision, and with a hash in place of each long string."""
+def _select_hashed(value: Any) -> Any:
+    """The parts of a template that its revision covers."""
     if isinstance(value, dict):
         # The text of a dynamic block contains addresses, so moving the cluster in code would restart it.
         skipped = "content" if "for_each" in value else REVISION_ANNOTATION
-        return {name: _shorten(scope, each) for name, each in value.items() if name != skipped}
-    if isinstance(value, list):
-        return [_shorten(scope, each) for each in value]
-    if isinstance(value, str) and len(value) > MAX_LITERAL_LENGTH:
-        if contains_token(value):
-            return digest_launcher(scope, value) or value
-        return sha256(value.encode()).hexdigest()
-    return value
+        return {name: _select_hashed(each) for name, each in value.items() if name != skipped}
+    return [_select_hashed(each) for each in value] if isinstance(value, list) else value

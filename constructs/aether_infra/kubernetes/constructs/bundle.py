@@ -1,0 +1,80 @@
+"""Stores the nodes' bundle in a ConfigMap, and keeps those of earlier applies.
+
+An old pod template outlives the apply that replaces it: workers wait for capacity, an update is paused, or somebody
+runs `kubectl rollout undo`. The provider can neither abandon an object nor list ConfigMaps with a namespace's
+permissions. So an index in the namespace names the bundles, and each plan keeps those that still exist.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from cdktf import TerraformLocal
+from constructs import Construct
+
+from aether_infra.bundle.archive import digest_bundle
+from aether_infra.cluster.node_settings import BUNDLE_PATH
+from aether_infra.kubernetes.constructs.blocks import find_blocks
+from aether_infra.kubernetes.constructs.namespace import Namespace
+from aether_infra.kubernetes.constructs.resource import AddObject, KubernetesDataSource, KubernetesResource
+from aether_infra.kubernetes.names import BUNDLE, BUNDLE_INDEX, NODE_CONTAINER
+from aether_infra.terraform.builtin import resource_address
+from aether_infra.terraform.bundle import read_bundle_base64
+
+DIRECTORY, _, FILE = BUNDLE_PATH.rpartition("/")
+BUNDLE_MOUNT: Final = {"name": BUNDLE, "mount_path": DIRECTORY, "read_only": True}
+
+
+def add_bundles(scope: Construct, add: AddObject, namespace: Namespace) -> KubernetesResource:
+    """Add a ConfigMap for each bundle, and return the index. A pod template must not be applied before that."""
+
+    def read(id_: str, name: str) -> KubernetesDataSource:
+        return KubernetesDataSource(scope, id_, "config_map_v1", name=name, namespace=namespace.planned_name)
+
+    def local(id_: str, value: Any) -> str:
+        return f"local.{TerraformLocal(scope, id_, value).friendly_unique_id}"
+
+    current = local("bundle-name", _name_bundle())
+    content = local("bundle-content", {FILE: read_bundle_base64(scope)})
+    listed = f"data.{resource_address(read('bundle-index-found', BUNDLE_INDEX))}.data"
+    found = read("bundles-found", "${each.key}")
+    found.add_override("for_each", f"${{setsubtract(try(keys({listed}), []), [{current}])}}")
+    earlier = f"data.{resource_address(found)}"
+    kept = f'[for name, found in {earlier} : name if can(found.binary_data["{FILE}"])]'
+    bundles = add(
+        "bundles",
+        "config_map_v1",
+        "${each.key}",
+        immutable=True,
+        binary_data=f"${{sensitive(each.key == {current} ? {content} : {earlier}[each.key].binary_data)}}",
+        # A configuration without bundles then deletes them last, and only if its rollout has succeeded.
+        lifecycle={"create_before_destroy": True},
+    )
+    bundles.add_override("for_each", f"${{setunion({kept}, [{current}])}}")
+    names = f'${{{{for name in keys({resource_address(bundles)}) : name => ""}}}}'
+    return add("bundle-index", "config_map_v1", BUNDLE_INDEX, data=names)
+
+
+def describe_bundle_volume() -> dict[str, Any]:
+    """Return the pods' `volume` block."""
+    return {"name": BUNDLE, "config_map": {"name": _name_bundle()}}
+
+
+def find_bundle_problems(argument: str, spec: Mapping[str, Any]) -> Iterator[str]:
+    """Yield a problem if an argument has taken the bundle out of a pod's `spec`."""
+    nodes = [each for each in find_blocks(spec, "container") if each.get("name") == NODE_CONTAINER]
+    if describe_bundle_volume() not in find_blocks(spec, "volume"):
+        yield (
+            f"{argument} removes or replaces the volume {BUNDLE}, without which no node starts. "
+            "Omit a volume that is None, and give your own volume another name"
+        )
+    if not any(BUNDLE_MOUNT in find_blocks(node, "volume_mount") for node in nodes):
+        yield (
+            f"{argument} removes or replaces the node's mount at {DIRECTORY}, without which no node starts. "
+            "Omit a container or volume_mount that is None, and mount your own volume elsewhere"
+        )
+
+
+def _name_bundle() -> str:
+    return f"{BUNDLE}-{digest_bundle()[:12]}"
