@@ -15,6 +15,7 @@ from aether_infra.cluster.dialects import ALPHA, Dialect
 from aether_infra.cluster.tags import Role
 
 RUN_MAIN_PROGRAM = '. "$SUPERVISOR/$MAIN_PROGRAM"\n'
+OWN_DIRECTORY = "${0%/*}"
 SKIP_WITHOUT_KEYS = '[ -n "$AETHER_API_KEY$AETHER_API_KEYS$AETHER_CLIENT_KEY" ] || return 0\n'
 """Merging the API keys would take a third of the time of a short run."""
 
@@ -46,7 +47,8 @@ def write_confined_supervisor() -> Path:
         path = parent / "supervisor" / name
         path.parent.mkdir(parents=True, exist_ok=True)
         prefix = SKIP_WITHOUT_KEYS if name == "common/join-keys.sh" else ""
-        path.write_text(prefix + (confine(text) if path.suffix == ".sh" else text), "utf-8")
+        code = confine(text).replace(OWN_DIRECTORY, f"{parent}/supervisor") if path.suffix == ".sh" else text
+        path.write_text(prefix + code, "utf-8")
     return parent / "supervisor"
 
 
@@ -56,5 +58,5 @@ def load_functions(
     """Shell code that does what `start.sh` does before it runs the main program. It keeps the script's arguments."""
     start = read_source("start.sh")
     assert start.endswith(RUN_MAIN_PROGRAM)
-    code = start.removesuffix(RUN_MAIN_PROGRAM).replace("${0%/*}", str(write_confined_supervisor()))
+    code = start.removesuffix(RUN_MAIN_PROGRAM).replace(OWN_DIRECTORY, str(write_confined_supervisor()))
     return f'SANDBOX={shlex.quote(str(sandbox))}\nset -- {role} {dialect.name} {repairs} "$@"\n{code}'
