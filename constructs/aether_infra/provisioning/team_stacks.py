@@ -116,7 +116,7 @@ def _parse_cluster(output: Mapping[str, Any], state: State) -> DeployedCluster:
         name=output["name"],
         cloud=output["cloud"],
         compute=output["compute"],
-        release=find_release(output["release"]) or RELEASES[-1],
+        release=find_release(output["release"]) or RELEASES[0],
         core_nodes=output["core_nodes"],
         management_port=output["ports"]["management"],
         namespace=output.get("namespace", ""),

@@ -16,6 +16,7 @@ from aether_infra.review.plan import Plan
 from aether_infra.review.predict import predict_plans
 from aether_infra.review.provider_facts import has_facts
 from aether_infra.review.stack import Stack
+from aether_infra.stored.review import convert_stacks
 
 
 @frozen
@@ -28,7 +29,7 @@ class Review:
 
 def review_change(old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Review]:
     """Predict and review the plan of each stack. `old` and `new` map stack names to JSON, in deployment order."""
-    old = _follow_renames(old, new)
+    old = _follow_renames(convert_stacks(old), new)
     reviews = {}
     for name, plan in predict_plans(old, new).items():
         stack = Stack(new.get(name, {}))

@@ -29,7 +29,7 @@ class Finding:
 
     kind: str
     """`note` is informational. All other kinds are destructive: `quorum`, `cluster`, `data`, `network`, `address`,
-    `gap` (downtime), `protection`, `repairs`, `refused` (Terraform rejects the plan) and `state`."""
+    `gap` (downtime), `protection`, `refused` (Terraform rejects the plan) and `state`."""
     message: str
     addresses: tuple[str, ...] = ()
     effect: Effect = ""

@@ -22,6 +22,7 @@ from aether_infra.config.summary import SUMMARY_OUTPUT, Summary
 from aether_infra.errors import ConfigError, Problem
 from aether_infra.review.documents import Block
 from aether_infra.review.stored_roles import infer_role
+from aether_infra.stored.review import convert_summary
 
 UNKNOWN: Final = "(known after apply)"
 PROTECTED: Final = 'terraform_data.protected["'
@@ -159,7 +160,7 @@ class Outputs:
     @property
     def old_summaries(self) -> dict[str, Summary]:
         """What the user had configured for each cluster, by the name of the output that records it."""
-        return _select_summaries(self.old)
+        return {name: convert_summary(each) for name, each in _select_summaries(self.old).items()}
 
     @property
     def new_summaries(self) -> dict[str, Summary]:

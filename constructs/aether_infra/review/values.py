@@ -17,6 +17,7 @@ from aether_infra.config.summary import IMAGE, SECRET, TAG, VARIABLE, hide
 from aether_infra.review.documents import Path, flatten
 from aether_infra.review.edit import Edit, name_outcome, show, show_outcome
 from aether_infra.review.plan import UNKNOWN, ResourceChange
+from aether_infra.stored.review import PROGRAM_SECRETS
 
 MAX_BLOCK_EDITS: Final = 3
 SCRIPT: Final = re.compile(r"(?i)command|script$")
@@ -82,7 +83,10 @@ class ValueDescriber:
         outcome = name_outcome(difference.old, difference.new)
         container = _find_container(path)
         prefix = _name_owner(change, container)
-        if secret := _find_secret(path):
+        secret = _find_secret(path)
+        if secret in PROGRAM_SECRETS:
+            return Edit("", outcome, "scripts")
+        if secret:
             return Edit(prefix + SECRET + secret, outcome, "secrets")
         if variable := _find_variable(change, path):
             return self._describe_variable(prefix, variable, difference)

@@ -51,6 +51,7 @@ class FileRules:
             "cloud.environment": cluster.variables,
             "cloud.health": {each.name: getattr(cluster.health, each.name) for each in fields(HealthCheck)},
             "cloud.image": None if contains_token(image) else image,
+            "cloud.repairs": None if cluster.repairs else False,
             "cluster.name": cluster.name,
             "cluster.nodes": cluster.core_nodes,
             "cluster.ports.cluster": cluster.ports.cluster,
