@@ -1,12 +1,10 @@
-"""What a VM does with its disks, its programs and its container when something fails."""
+"""What a VM does with its disks and its container when something fails."""
 
 from __future__ import annotations
 
 import errno
-import gzip
 import os
 import shutil
-from base64 import b64encode
 from pathlib import Path
 from random import Random
 from subprocess import CompletedProcess
@@ -15,15 +13,16 @@ from unittest.mock import Mock
 import pytest
 from vm_scripts import run_script
 
-from aether_infra.cluster.machine import CONFIG_DIRECTORY, SUPERVISOR, Machine, cloud_config_document
+from aether_infra.cluster.machine import CONFIG_DIRECTORY, Machine, cloud_config_document
 from aether_infra.cluster.sizes import SYSTEM_MEMORY_MIB, heap_for_memory
 from aether_infra.cluster.update_machine import replace_files
 
 NEEDS_EXT4 = pytest.mark.skipif(not shutil.which("mkfs.ext4"), reason="e2fsprogs is not installed")
 
 
-def install(directory: Path, script: str = "the supervisor", **settings: object) -> None:
-    machine = Machine(image="node", environment={"JAVA_OPTS": ""}, command=["sh", "-c", script], **settings)
+def install(directory: Path, **settings: object) -> None:
+    command = ["sh", "-c", "the start command"]
+    machine = Machine(image="node", environment={"JAVA_OPTS": ""}, command=command, **settings)
     for file in cloud_config_document(machine)["write_files"]:
         text = (
             file["content"].replace(CONFIG_DIRECTORY, str(directory)).replace("/run/aether", str(directory))
@@ -75,10 +74,10 @@ def test_a_disk_that_cannot_be_examined_is_not_formatted(tmp_path: Path, tool: s
     assert (result.returncode, "formatting" in result.stderr) == (1, False)
 
 
-def test_a_timeout_of_the_engine_does_not_log_the_supervisor(tmp_path: Path) -> None:
+def test_a_timeout_of_the_engine_does_not_log_the_start_command(tmp_path: Path) -> None:
     log = call(tmp_path, "create_container", "bash", timeout="kill -9 $$").stderr
     assert "status 137" in log
-    assert "the supervisor" not in log
+    assert "the start command" not in log
 
 
 @pytest.mark.parametrize("status", [0, 1])
@@ -101,18 +100,14 @@ def test_a_vm_chooses_the_same_heap_as_synthesis(tmp_path: Path, memory: int) ->
     assert int(result.stdout) == heap_for_memory(memory)
 
 
-def test_a_program_is_replaced_only_by_a_complete_download_of_its_version(tmp_path: Path) -> None:
-    def download(version: str, length: int | None = None, *, found: str = "") -> tuple[bool, str]:
-        stored = b64encode(gzip.compress((found or version).encode())[:length]).decode()
-        install(tmp_path, version, downloads={SUPERVISOR: f"echo {stored}"})
-        result = run_script(f". {tmp_path}/download.sh", tmp_path)
-        return result.returncode == 0, (tmp_path / "supervisor.sh").read_text("utf-8").split()[0]
-
-    assert download("one") == download("one", 0) == (True, "one")
-    assert download("two", 0) == download("two", -4) == (False, "one")
-    assert download("two", found="three") == (False, "one")
-    assert download("two") == (True, "two")
-    assert download("one") == (True, "one")
+@pytest.mark.parametrize("later_lines", ["", "echo at Main.main"])
+def test_the_journal_has_the_cause_of_a_failed_start(tmp_path: Path, later_lines: str) -> None:
+    cause = "aether-infra: the node cannot start: no repairs"
+    docker = (
+        f"case $* in *Pid*) echo 0 ;; *wait*) echo 1 ;; *logs*) echo a; echo {cause}; {later_lines} ;; esac"
+    )
+    log = call(tmp_path, "wait_for_container", docker=docker).stderr
+    assert log == f"aether: the container ended with status 1: {cause}\n"
 
 
 @pytest.mark.linux

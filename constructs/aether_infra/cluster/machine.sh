@@ -189,7 +189,9 @@ wait_for_container() {
     if [ "$(on_container inspect --format '{{.State.OOMKilled}}')" = true ]; then
         log_host "the container was OOM-killed"
     fi
-    log_host "the container ended with status $code: $(on_container logs --tail 1 2>&1)"
+    # `update_machine.py` reads this line. Java's last output can follow the supervisor's.
+    cause=$(on_container logs --tail 20 2>&1 | sed -n '/the node cannot start: /{p;q;};$p')
+    log_host "the container ended with status $code: $cause"
     return "$code"
 }
 

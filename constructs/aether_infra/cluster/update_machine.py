@@ -1,8 +1,8 @@
 # ruff: noqa: S603, S607, T201 - it runs system commands, and its output is the log
 """Install a node on a VM, or apply new settings to it. The cloud's agent runs this script on the VM.
 
-It writes the cloud-config files that are new or have changed, starts or restarts the node if there were any, and waits
-until the node has joined its cluster. It needs only Python 3.9.
+If files of the cloud-config are new or have changed, it downloads the bundle, writes them, and starts or restarts the
+node. Then it waits until the node has joined its cluster. It needs only Python 3.9.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ import base64
 import gzip
 import json
 import os
+import re
 import subprocess
 import sys
 import time
@@ -21,6 +22,8 @@ from typing import Any
 TIMEOUT_SECONDS = 900
 DOWNLOAD_SECONDS = 120
 """How long a failing download is repeated, because a new permission takes effect late."""
+FAILED_STARTS = 3
+"""How often the container may report that the node cannot start. A single failure can be transient."""
 
 
 def update(
@@ -43,9 +46,9 @@ def update(
     is_installed = not subprocess.run(
         ["systemctl", "is-enabled", "--quiet", "aether.service"], check=False
     ).returncode
-    if is_installed:
-        download_bundle(changed)
     if changed or pending.exists():
+        if is_installed:  # a new VM has no node to protect, and its service retries for longer
+            download_bundle(document["write_files"])
         if must_wait():
             return
         replace_files(changed, pending)
@@ -72,15 +75,16 @@ def is_outdated(file: dict[str, str]) -> bool:
 
 
 def download_bundle(files: list[dict[str, str]]) -> None:
-    """Download a new bundle while the old node still runs, or exit without a change."""
-    for script in (file["content"] for file in files if file["path"].endswith("/download.sh")):
-        deadline = time.monotonic() + DOWNLOAD_SECONDS
-        while (
-            result := subprocess.run(["/bin/sh", "-euc", script], check=False, capture_output=True, text=True)
-        ).returncode:
-            if time.monotonic() > deadline:
-                sys.exit(f"The node keeps running with its previous settings:\n{result.stderr.strip()}")
-            time.sleep(5)
+    """Download the new bundle while the old node still runs, or exit without a change."""
+    script = next(file["content"] for file in files if file["path"].endswith("/download.sh"))
+    deadline = time.monotonic() + DOWNLOAD_SECONDS
+    while True:
+        result = subprocess.run(["/bin/sh", "-euc", script], check=False, capture_output=True, text=True)
+        if not result.returncode:
+            return
+        if time.monotonic() > deadline:
+            sys.exit(f"The node was not restarted, and keeps its settings:\n{result.stderr.strip()}")
+        time.sleep(5)
 
 
 def replace_files(files: list[dict[str, str]], pending: Path) -> None:
@@ -105,12 +109,24 @@ def replace_files(files: list[dict[str, str]], pending: Path) -> None:
 
 
 def wait_until_joined(joined_command: list[str]) -> None:
-    """Wait until the node has joined its cluster, or exit."""
+    """Wait until the node has joined its cluster. Exit at the deadline, or once it keeps failing to start."""
     deadline = time.monotonic() + TIMEOUT_SECONDS
+    since = f"--since=@{int(time.time())}"
     check = ["timeout", "60", "docker", "exec", "aether", *joined_command]
     while subprocess.run(check, check=False, capture_output=True).returncode:
+        causes = re.findall("the container ended .*?(the node cannot start: .*)", read_journal(since))
+        if len(causes) >= FAILED_STARTS:
+            sys.exit(f"aether-infra: {causes[-1]}")
         if time.monotonic() > deadline:
-            log = subprocess.getoutput("journalctl -u aether -t sh -n 20 -o cat")  # noqa: S605
-            log = "\n".join(dict.fromkeys(log.splitlines()))  # each attempt repeats the same lines
+            lines = dict.fromkeys(
+                read_journal("--lines=20").splitlines()
+            )  # each attempt repeats the same lines
+            log = "\n".join(lines)
             sys.exit(f"The node has not joined its cluster. See its log and `journalctl -u aether`:\n{log}")
         time.sleep(5)
+
+
+def read_journal(option: str) -> str:
+    """What the service's own scripts have logged."""
+    command = ["journalctl", "--unit=aether", "--identifier=sh", "--output=cat", "--all", option]
+    return subprocess.run(command, check=False, capture_output=True).stdout.decode(errors="replace")
