@@ -41,3 +41,7 @@ GROUP_ID: Final = resource_id("sg")
 REPOSITORY_ARN: Final = arn(
     "ecr", r"repository/[a-z0-9]+(?:(?:[./_]|__|-+)[a-z0-9]+)*", "repository/aether-node"
 )
+BUNDLE_BUCKET: Final = string(
+    r"[a-z0-9][a-z0-9-]{1,61}[a-z0-9]", "a bucket name without dots", "my-artifacts"
+)
+"""The certificate of S3 does not cover the host name of a bucket with dots."""

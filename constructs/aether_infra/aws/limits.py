@@ -52,9 +52,6 @@ TASK_CONTAINERS: Final = Limit("containers in a task", 10, "combine or remove si
 TASK_BYTES: Final = Limit(
     "bytes in a task definition", 64 * 1024, "move long values to secrets or into the image"
 )
-MAX_VARIABLE_BYTES: Final = 124 * 1024
-"""A Fargate container's variables, including the values of its secrets. AWS documents no limit, but with 128 KiB a task
-does not start. Source: https://github.com/aws/containers-roadmap/issues/1336 (as of 2027-01)."""
 # Source: `AwsVpcConfiguration` in the API reference of ECS.
 SERVICE_SUBNETS: Final = Limit("subnets in an ECS service", 16, "list one subnet in each zone")
 # Whitespace does not count. Source: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_iam-quotas.html.

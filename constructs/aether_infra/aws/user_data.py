@@ -13,24 +13,14 @@ from typing import Final
 from aether_infra.cluster.machine import start_commands
 from aether_infra.cluster.scripts import render_template
 
-MAX_USER_DATA_BYTES: Final = 16 * 1024
-"""Source: https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/user-data.html (as of 2026-12)."""
-MAX_DOCUMENT_BYTES: Final = 64 * 1024
-"""It holds about 46 KiB of compressed files in base64. Source:
-https://docs.aws.amazon.com/systems-manager/latest/APIReference/API_CreateDocument.html (as of 2026-12)."""
-MAX_SCRIPT_BYTES: Final = 24 * 1024
-"""The part of a document that is reserved for the node's scripts, when compressed."""
 MAX_SETTINGS_BYTES: Final = 16 * 1024
-"""The part that is reserved for the cluster's own settings, when compressed. It must never shrink."""
+"""The limit of a cluster's own settings, when compressed. It must never shrink. A document has 64 KiB, and also holds
+the VM's scripts, in base64. Source (as of 2026-12):
+https://docs.aws.amazon.com/systems-manager/latest/APIReference/API_CreateDocument.html"""
 
 INSTALLER: Final = "aether-install.service"
 _ADMISSION: Final = "/etc/aether/admit.sh"
 _INSTALLER_UNIT: Final = render_template("aws/deployed/aether-install.service.in")
-
-
-def read_document(name: str, region: str) -> str:
-    """The command that prints an SSM document."""
-    return f"aws ssm get-document --region {region} --name {name} --query Content --output text"
 
 
 def worker_user_data(document_name: str, region: str, admission: str = "") -> str:
@@ -38,7 +28,7 @@ def worker_user_data(document_name: str, region: str, admission: str = "") -> st
 
     The script `admission` runs beside it, because it must also act if the installation fails.
     """
-    script = render_template("aws/deployed/install.sh.in", read_document=read_document(document_name, region))
+    script = render_template("aws/deployed/install.sh.in", region=region, name=document_name)
     files = {"/etc/aether/install.sh": script, f"/etc/systemd/system/{INSTALLER}": _INSTALLER_UNIT}
     commands = start_commands([INSTALLER])
     if admission:

@@ -17,7 +17,8 @@ from cdktf_cdktf_provider_aws.s3_bucket_public_access_block import S3BucketPubli
 from constructs import Construct
 
 from aether_infra.aws.constructs.account import account_id
-from aether_infra.aws.constructs.identity import Condition, Statement, policy_document
+from aether_infra.aws.constructs.buckets import block_public_access, deny_plain_http
+from aether_infra.aws.constructs.identity import Statement, policy_document
 from aether_infra.aws.constructs.ids import allowed_name
 from aether_infra.cluster.names import resource_name
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
@@ -57,15 +58,7 @@ class AccessLogBucket(Construct):
         )
         # S3 would reject the deletion too, but only after Terraform has deleted the bucket policy.
         add_protection(self.bucket, protect=protect)
-        block = S3BucketPublicAccessBlock(
-            self,
-            "public-access-block",
-            bucket=self.bucket.id,
-            block_public_acls=True,
-            block_public_policy=True,
-            ignore_public_acls=True,
-            restrict_public_buckets=True,
-        )
+        block = block_public_access(self, self.bucket)
         self._expire_logs(retention_days)
         policy = self._add_policy(after=block)
         self.name = policy.bucket
@@ -99,18 +92,10 @@ class AccessLogBucket(Construct):
             [f"{self.bucket.arn}/AWSLogs/{account_id(self)}/*"],
             services=["logdelivery.elasticloadbalancing.amazonaws.com"],
         )
-        plain_http = Statement(
-            "DenyPlainHttp",
-            ["s3:*"],
-            [self.bucket.arn, f"{self.bucket.arn}/*"],
-            [Condition("Bool", "aws:SecureTransport", ["false"])],
-            effect="Deny",
-            everyone=True,
-        )
         return S3BucketPolicy(
             self,
             "policy",
             bucket=self.bucket.id,
-            policy=policy_document(self, "policy-document", [write, plain_http]),
+            policy=policy_document(self, "policy-document", [write, deny_plain_http(self.bucket)]),
             depends_on=[after],  # S3 rejects concurrent changes to a bucket's access settings
         )

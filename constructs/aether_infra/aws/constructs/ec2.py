@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any, Final, Unpack
 
 from attrs import evolve
@@ -19,6 +19,7 @@ from cdktf_cdktf_provider_aws.volume_attachment import VolumeAttachment
 from constructs import Construct
 
 from aether_infra.aws.config import DEFAULTS
+from aether_infra.aws.constructs.bundle import StoredBundle, find_bucket_problems
 from aether_infra.aws.constructs.cluster import AwsArguments, AwsCluster
 from aether_infra.aws.constructs.ec2_admission import admission_statement, refresh_preferences
 from aether_infra.aws.constructs.ec2_machine import CORE_NODE_ID, describe_machine
@@ -26,7 +27,6 @@ from aether_infra.aws.constructs.ec2_rollout import (
     MANAGE_INSTANCE,
     READ_SETTINGS,
     Rollout,
-    add_program_documents,
     add_worker_document,
     manage_own_instance,
 )
@@ -37,8 +37,7 @@ from aether_infra.aws.constructs.lost_tags import warn_of_lost_tags
 from aether_infra.aws.constructs.monitoring import Metric, scaling_metric
 from aether_infra.aws.constructs.network import subnet_in_zone
 from aether_infra.aws.sizes import instance_memory_mib, is_arm
-from aether_infra.aws.user_data import MAX_SCRIPT_BYTES, MAX_SETTINGS_BYTES, describe_oversized_settings
-from aether_infra.cluster.machine import for_role, list_programs
+from aether_infra.aws.user_data import describe_oversized_settings
 from aether_infra.cluster.node_settings import configured_variables
 from aether_infra.cluster.tags import CLUSTER
 from aether_infra.config.cloud import ScalingConfig, ShutdownConfig
@@ -46,7 +45,7 @@ from aether_infra.terraform.builtin import DataResource, resource_address
 from aether_infra.terraform.cluster_construct import ComputeType
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.signature import validated
-from aether_infra.terraform.user_data import needs_room
+from aether_infra.terraform.user_data import for_role
 from aether_infra.terraform.vm_cluster import (
     CoreNode,
     Dependencies,
@@ -81,6 +80,7 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
         scaling: settings of the Auto Scaling policy; None leaves scaling to the runtime manager.
         shutdown: shutdown timeouts.
         logs: the log group of the nodes; default: a new one.
+        bundle_bucket: an existing bucket for the nodes' bundle, as in `FargateCluster`.
         shared: additional arguments, such as `network` and `core_nodes`: see `AwsCluster` and `ClusterConstruct`.
 
     Attributes:
@@ -108,9 +108,10 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
         scaling: ScalingConfig | None = ScalingConfig(),  # noqa: B008 - frozen
         shutdown: ShutdownConfig = ShutdownConfig(),  # noqa: B008 - frozen
         logs: Logs | None = None,
+        bundle_bucket: str | None = None,
         **shared: Unpack[AwsArguments],
     ) -> None:
-        problems = find_volume_problems(data_volume_gib)
+        problems = [*find_volume_problems(data_volume_gib), *find_bucket_problems(bundle_bucket)]
         super().__init__(scope, id_, image, heap_mib=heap_mib, secrets=secrets, problems=problems, **shared)
         self._check_heap(instance_memory_mib(instance_type), "instance_type")
         self._check_settings_size(secrets)
@@ -130,6 +131,10 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
         self.domain = self._add_private_domain(shutdown.dns_ttl_seconds)
         self.peers = self._list_peers(self.domain)
         retained = self._add_role()
+        self._bundle = StoredBundle(
+            self, "bundle", name=self.cluster.name, bucket=bundle_bucket, reader=self.role
+        )
+        retained.append(self._bundle.read_statement)
         self._prepare_core_nodes()
         joined = self._add_nodes()
         self.access._joined = joined  # noqa: SLF001
@@ -178,14 +183,10 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
             image=self.image,
             peers=self.peers,
             secrets=self.secrets,
+            bundle=self._bundle,
             logs=self.logs,
             shutdown=self._shutdown,
         )
-        self._program_documents: Sequence[str] = ()
-        if needs_room(self.cluster, self.secrets.references, MAX_SCRIPT_BYTES + MAX_SETTINGS_BYTES):
-            programs = list_programs(self._machine.command)
-            self._program_documents = add_program_documents(self, self.cluster, "core")
-            self._machine = evolve(self._machine, omitted_files=list(programs))
         core = for_role(self._machine, self.cluster, "core")
         core = evolve(core, data_device=DATA_DEVICE, host_script=CORE_NODE_ID)
         user_data = add_user_data(self, "core-user-data", core)
@@ -199,7 +200,6 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
             user_data,
             self.instance_type,
             security_group=self.access.security_group,
-            programs=self._program_documents,
         )
         # An instance cannot change its CPU architecture: it would stay stopped.
         self._architecture_trigger = DataResource(
@@ -210,7 +210,12 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
         """Add the core nodes and the workers. Returns what completes once the core nodes have joined."""
         self.volumes: dict[str, EbsVolume] = {}
         self.launch_template: LaunchTemplate | None = None
-        prerequisites = [*self.role.policies, *self.network.private_routes, *self.access.security_group.rules]
+        prerequisites = [
+            *self.role.policies,
+            *self._bundle.prerequisites,
+            *self.network.private_routes,
+            *self.access.security_group.rules,
+        ]
         joined = self._add_core_nodes(list(self.network.subnets_by_zone), prerequisites)
         self._add_workers(joined)
         self._first_nodes.append(self.core_instances[self.cluster.node_ids[0]])
@@ -303,9 +308,6 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
     def _add_worker_group(self, after: Dependencies) -> AutoscalingGroup:
         cluster = self.cluster
         user_data = add_user_data(self, "worker-user-data", for_role(self._machine, cluster, "worker"))
-        programs = self._program_documents
-        if programs:
-            programs = add_program_documents(Construct(self, "standalone"), cluster, "worker")
         self.launch_template = launch_template = add_launch_template(
             self,
             name=f"{cluster.name}-worker",
@@ -317,7 +319,7 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
             metadata_tags="enabled",
             image_id=self._ami_id or f"resolve:ssm:{self.newest_ami}",
             iam_instance_profile={"arn": self.instance_profile.arn},
-            user_data=add_worker_document(self, cluster, user_data, programs),
+            user_data=add_worker_document(self, cluster, user_data),
             instance_market_options={"market_type": "spot"} if self._spot else None,
         )
         group = AutoscalingGroup(

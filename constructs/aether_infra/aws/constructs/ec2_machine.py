@@ -8,6 +8,7 @@ from typing import Final
 from constructs import Construct
 
 from aether_infra.aws.constructs.account import region
+from aether_infra.aws.constructs.bundle import StoredBundle
 from aether_infra.aws.constructs.logs import Logs
 from aether_infra.aws.constructs.secrets import NodeSecrets
 from aether_infra.aws.regions import ECR_REGION
@@ -32,6 +33,7 @@ def describe_machine(
     image: str,
     peers: str,
     secrets: NodeSecrets,
+    bundle: StoredBundle,
     logs: Logs,
     shutdown: ShutdownConfig,
 ) -> Machine:
@@ -41,6 +43,13 @@ def describe_machine(
         cluster,
         image=image,
         peers=peers,
+        bundle_script=render_template(
+            "aws/deployed/print-bundle.sh.in",
+            region=region(scope),
+            bucket=bundle.bucket,
+            key=bundle.key,
+            version=bundle.add_version(),
+        ),
         packages=["docker"],
         stop_timeout_seconds=shutdown.stop_timeout_seconds,
         login_script=LOG_IN,

@@ -22,31 +22,19 @@ from aether_infra.aws.constructs.lambda_function import add_function
 from aether_infra.aws.constructs.logs import Logs
 from aether_infra.aws.constructs.rollout_order import RolloutOrder, copy_arguments, restart_attributes
 from aether_infra.aws.constructs.security_group import SecurityGroup
-from aether_infra.aws.user_data import MAX_DOCUMENT_BYTES, read_document, worker_user_data
+from aether_infra.aws.user_data import worker_user_data
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.machine import (
-    files_config,
-    list_programs,
-    program_digest,
-    quorum_check_command,
-    update_script,
-)
-from aether_infra.cluster.scripts import render_template
-from aether_infra.cluster.start_command import vm_start_command
-from aether_infra.cluster.tags import CLUSTER, NODE_ID, Role
+from aether_infra.cluster.machine import quorum_check_command, update_script
+from aether_infra.cluster.tags import CLUSTER, NODE_ID
 from aether_infra.terraform.builtin import DataResource
-from aether_infra.terraform.scripts import add_lines
 from aether_infra.terraform.stack import ClusterStack
 from aether_infra.terraform.strings import encode_base64, encode_json
 from aether_infra.terraform.tree import stack_of
-from aether_infra.terraform.user_data import split_program
 
 UPDATE_SECONDS: Final = 1200
 """Time allowed for a core node to start and join its cluster."""
 CHECK_SECONDS: Final = 120
 """Time allowed for a core node to probe the others."""
-PART_BYTES: Final = MAX_DOCUMENT_BYTES - 1024
-"""How much of the programs one document holds."""
 MANAGE_INSTANCE: Final = Statement(
     "ManageInstance",
     [
@@ -125,10 +113,7 @@ def _deny_other_clusters(scope: Construct, name: str, actions: Sequence[str]) ->
 
 
 class Rollout:
-    """An SSM document that installs or updates a core node, and a function that orders the nodes' updates.
-
-    `programs` is the result of `add_program_documents`, or empty if the user data contains the programs.
-    """
+    """An SSM document that installs or updates a core node, and a function that orders the nodes' updates."""
 
     def __init__(
         self,
@@ -139,18 +124,17 @@ class Rollout:
         instance_type: str,
         *,
         security_group: SecurityGroup,
-        programs: Sequence[str],
     ) -> None:
         # A new name replaces the associations, which then run and wait again. That must happen for new settings, and
         # after Terraform has stopped an instance to change its type. A revert reuses the previous name, so the old
         # document must be deleted first.
-        digest = Fn.substr(_digest(user_data, programs), 0, 8)
+        digest = Fn.substr(Fn.sha256(user_data), 0, 8)
         self._document = SsmDocument(
             scope,
             "update",
             name=f"aether-{cluster.name}-{instance_type}-{digest}",  # names must not begin with `aws`
             document_type="Command",
-            content=_document_content(scope, cluster, "core", user_data, programs),
+            content=_document_content(cluster, user_data),
         )
         self._cluster = cluster
         self._check = _add_check_document(scope, cluster)
@@ -192,46 +176,17 @@ class Rollout:
         )
 
 
-def add_program_documents(scope: Construct, cluster: AetherCluster, role: Role) -> list[str]:
-    """Add documents that only store the programs for the other documents, and return their names."""
-    config = _programs_config(cluster, role)
-    # They must live as long as the workers' document that reads them: see `add_worker_document`.
-    digest = sha256(config.encode()).hexdigest()
-    revision = DataResource(scope, "programs-revision", triggers_replace={"digest": digest})
-    names = []
-    for number, part in enumerate(split_program(scope, "programs-config", config, PART_BYTES), 1):
-        suffix = "" if number == 1 else f"-{number}"
-        document = SsmDocument(
-            scope,
-            f"programs{suffix}",
-            name=f"aether-{cluster.name}-programs-{revision.id}{suffix}",
-            document_type="Command",
-            content=_shell_document("programs", [f"# {part}"], CHECK_SECONDS),
-            lifecycle=TerraformResourceLifecycle(create_before_destroy=True),
-        )
-        names.append(document.name)
-    return names
-
-
-def _programs_config(cluster: AetherCluster, role: Role) -> str:
-    return files_config(list_programs(vm_start_command(cluster, role)))
-
-
-def add_worker_document(
-    scope: Construct, cluster: AetherCluster, user_data: str, programs: Sequence[str]
-) -> str:
+def add_worker_document(scope: Construct, cluster: AetherCluster, user_data: str) -> str:
     """Add the document that installs a worker from its full user data, and return the short user data that runs it."""
     # Until the core nodes are updated, new workers launch from the previous template and need the previous document.
     # Both documents therefore exist after a failed update, and a revert needs a name that is neither's.
-    revision = DataResource(
-        scope, "worker-revision", triggers_replace={"digest": _digest(user_data, programs)}
-    )
+    revision = DataResource(scope, "worker-revision", triggers_replace={"digest": Fn.sha256(user_data)})
     document = SsmDocument(
         scope,
         "worker-install",
         name=f"aether-{cluster.name}-worker-{revision.id}",
         document_type="Command",
-        content=_document_content(scope, cluster, "worker", user_data, programs),
+        content=_document_content(cluster, user_data),
         lifecycle=TerraformResourceLifecycle(create_before_destroy=True),
     )
     admission = admission_script(cluster, region(scope))
@@ -253,25 +208,11 @@ def _add_check_document(scope: Construct, cluster: AetherCluster) -> SsmDocument
     )
 
 
-def _digest(user_data: str, programs: Sequence[str]) -> str:
-    return Fn.sha256(Fn.join("", [user_data, *programs]) if programs else user_data)
+def _document_content(cluster: AetherCluster, user_data: str) -> str:
+    return _shell_document("update", update_script(cluster, user_data).splitlines(), UPDATE_SECONDS)
 
 
-def _document_content(
-    scope: Construct, cluster: AetherCluster, role: Role, user_data: str, programs: Sequence[str]
-) -> str:
-    read = ""
-    if programs:
-        read = render_template(
-            "aws/deployed/read-programs.sh.in",
-            read_documents=" && ".join(read_document(name, region(scope)) for name in programs),
-            digest=program_digest(_programs_config(cluster, role)),
-        )
-    lines = update_script(cluster, user_data, read_omitted=read).splitlines()
-    return _shell_document("update", add_lines(scope, f"{role}-update", lines), UPDATE_SECONDS)
-
-
-def _shell_document(name: str, lines: Sequence[str] | str, timeout_seconds: int) -> str:
+def _shell_document(name: str, lines: Sequence[str], timeout_seconds: int) -> str:
     inputs = {"timeoutSeconds": str(timeout_seconds), "runCommand": lines}
     step = {"action": "aws:runShellScript", "name": name, "inputs": inputs}
     return encode_json({"schemaVersion": "2.2", "mainSteps": [step]})

@@ -84,11 +84,11 @@ class RoleNeeds:
 
 @frozen
 class _OptionalStatement:
-    """The arguments of `ServiceRole.add_optional`."""
+    """A statement that a role has only while it has room."""
 
     policy: str
     statement: Statement
-    release: Callable[[], bool]
+    on_removal: Callable[[], None] = lambda: None
 
 
 def policy_document(scope: Construct, id_: str, statements: Iterable[Statement]) -> str:
@@ -278,14 +278,7 @@ class ServiceRole(Construct):
         """Whether one more inline policy fits within the size that IAM allows."""
         return _fit([*self._inline.values(), statements])
 
-    def add_optional(
-        self,
-        policy: str,
-        statement: Statement,
-        *,
-        release: Callable[[], bool] = lambda: True,
-        yields_first: bool = False,
-    ) -> bool:
+    def add_optional(self, policy: str, statement: Statement) -> bool:
         """Add a statement to an inline policy for as long as the role has room, and return whether it has now.
 
         When other statements need the room, the optional ones are removed, the oldest first.
@@ -293,10 +286,8 @@ class ServiceRole(Construct):
         Args:
             policy: name of the inline policy.
             statement: a permission that the role can do without.
-            release: called before the statement is removed. If it returns False, the statement stays.
-            yields_first: whether it counts as the oldest, and so never takes the room of another optional one.
         """
-        optional = [] if yields_first else [each.statement for each in self._optional]
+        optional = [each.statement for each in self._optional]
         policies = {**self._inline, policy: [*self._inline[policy], statement]}
         if not _fit(
             [each for each in statements if each not in optional] for statements in policies.values()
@@ -304,21 +295,18 @@ class ServiceRole(Construct):
             return False
         self._set_statements(policy, policies[policy])
         self._check_size()
-        self._optional.insert(
-            0 if yields_first else len(self._optional), _OptionalStatement(policy, statement, release)
-        )
+        self._optional.append(_OptionalStatement(policy, statement))
         return True
 
     def _add_optional_policy(self, name: str, statement: Statement, *, warning: str) -> None:
         """Add an inline policy for as long as the role has room, and report `warning` when it has none."""
 
-        def release() -> bool:
+        def disable() -> None:
             for policy in (each for each in self.policies if each.node.id == name):
                 policy.count = 0  # The block must stay, because other resources depend on it.
             Annotations.of(self).add_warning(warning)
-            return True
 
-        self._optional.append(_OptionalStatement(name, statement, release))
+        self._optional.append(_OptionalStatement(name, statement, disable))
         self.add_policy(name, [statement])
 
     def _narrow(self, policy: str, wide: Statement, narrow: Sequence[Statement], *, warning: str) -> None:
@@ -364,9 +352,9 @@ class ServiceRole(Construct):
 
     def _make_room(self) -> None:
         for optional in list(self._optional):
-            if not _fit(self._inline.values()) and optional.release():
+            if not _fit(self._inline.values()):
+                optional.on_removal()
                 self._optional.remove(optional)
-                self._retained = [each for each in self._retained if each is not optional.statement]
                 kept = [each for each in self._inline[optional.policy] if each is not optional.statement]
                 self._set_statements(optional.policy, kept)
         while self._widenings and not _fit(self._inline.values()):

@@ -303,6 +303,7 @@ class AwsStack(InfrastructureStack[AwsConfig]):
                 ami_id=aws.ami_id,
                 data_volume_gib=aws.data_volume_gib,
                 logs=logs,
+                bundle_bucket=aws.bundle_bucket,
                 **self._scaling_arguments(),
                 **shared,
             )
@@ -325,6 +326,7 @@ class AwsStack(InfrastructureStack[AwsConfig]):
             execute_command=aws.execute_command,
             logs=logs,
             file_system=file_system,
+            bundle_bucket=aws.bundle_bucket,
             relocated_nodes=aws.relocated_nodes,
             execution_role=aws.execution_role,
             task_role=aws.task_role,

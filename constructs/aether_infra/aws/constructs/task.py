@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -13,7 +12,7 @@ from aether_infra.aws.constructs.account import partition, region
 from aether_infra.aws.constructs.identity import ServiceRole, Statement
 from aether_infra.aws.constructs.logs import Logs
 from aether_infra.aws.constructs.registry import PULL
-from aether_infra.cluster.tokens import TOKEN, contains_unknown
+from aether_infra.cluster.tokens import contains_unknown
 from aether_infra.terraform.unknown_maps import expand_key_names, list_entries
 
 NON_BLOCKING: Final = {"mode": "non-blocking", "max-buffer-size": "10m"}
@@ -58,13 +57,8 @@ def container(
         "name": name,
         "image": image,
         "environment": list_entries(expand_key_names(environment), "name", "value"),
-        "secrets": list_secrets(secrets),
+        "secrets": list_entries(dict(sorted(secrets.items())), "name", "valueFrom"),
     }
-
-
-def list_secrets(secrets: Mapping[str, str]) -> object:
-    """The field `secrets` of a container definition."""
-    return list_entries(dict(sorted(secrets.items())), "name", "valueFrom")
 
 
 def runtime_platform(architecture: str) -> dict[str, str]:
@@ -77,9 +71,3 @@ def log_configuration(scope: Construct, logs: Logs, prefix: str) -> dict[str, An
     """The part of a container definition that sends its output to the stream `<prefix>/<container>/<task>`."""
     options = {"awslogs-group": logs.name, "awslogs-region": region(scope), "awslogs-stream-prefix": prefix}
     return {"logConfiguration": {"logDriver": "awslogs", "options": options | NON_BLOCKING}}
-
-
-def measure_containers(containers: Sequence[Mapping[str, Any]], *, unknown_length: int = 0) -> int:
-    """The bytes of container definitions, if each value that is unknown until apply has a given length."""
-    text = json.dumps(containers, separators=(",", ":"), ensure_ascii=False, default=str)
-    return len(TOKEN.sub("x" * unknown_length, text).encode())

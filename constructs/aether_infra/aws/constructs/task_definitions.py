@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
+import json
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
 
 from attrs import frozen
 from cdktf import Annotations
@@ -15,18 +16,22 @@ from aether_infra.aws.constructs.identity import ServiceRole
 from aether_infra.aws.constructs.logs import Logs
 from aether_infra.aws.constructs.task import EXEC_LABEL, container, log_configuration, runtime_platform
 from aether_infra.aws.constructs.task_containers import NODE, Sidecar, TaskContainers
-from aether_infra.aws.constructs.task_draft import TaskDraft
-from aether_infra.aws.constructs.task_size import TaskSize
-from aether_infra.aws.constructs.task_store import ProgramStore
-from aether_infra.aws.constructs.task_supervisor import TaskSupervisor
+from aether_infra.aws.limits import TASK_BYTES
+from aether_infra.aws.sizes import TaskSize
+from aether_infra.bundle.start_command import start_command
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.node_settings import DATA_PATH, USER_ID
+from aether_infra.cluster.scripts import read_script, strip_comments
 from aether_infra.cluster.tags import Role, node_tags
+from aether_infra.cluster.tokens import TOKEN
 from aether_infra.config.section import Architecture
 from aether_infra.terraform.derived_argument import DerivedArgument
-from aether_infra.terraform.omitted_repairs import OmittedRepairs
-from aether_infra.terraform.strings import encode_json, resolve_tokens
+from aether_infra.terraform.strings import encode_json
 from aether_infra.terraform.tree import add_validation
+
+DOWNLOAD: Final = strip_comments(read_script("download-bundle.sh", "aether_infra.aws.deployed"))
+ARCHIVE: Final = "/tmp/bundle.tar"  # noqa: S108 - a path in the container
+"""The file that `DOWNLOAD` writes."""
 
 
 def task_tags(cluster: AetherCluster, node_id: str | None) -> dict[str, str]:
@@ -46,22 +51,26 @@ class NodeContainer:
     image: str
     peers: str
     secrets: Mapping[str, str]
+    bundle_url: str
+    region: str
     execute_command: bool
     stop_timeout_seconds: int
 
     def render(self, node_id: str | None, *, cpu_units: int, has_volume: bool) -> dict[str, Any]:
-        """The definition for a core node or a worker. `TaskDraft` fills in its secrets and its command."""
+        """The definition for a core node or a worker."""
         cluster = self.cluster
         environment = cluster.environment(self.peers, node_id)
         # The container's cgroup does not show the task's limit, which the supervisor needs for its CPU metric.
         environment["AETHER_INFRA_CPU_UNITS"] = str(cpu_units)
+        environment |= {"AETHER_INFRA_BUNDLE_URL": self.bundle_url, "AETHER_INFRA_BUNDLE_REGION": self.region}
+        executable, *arguments = start_command(cluster, _role_of(node_id), archive=ARCHIVE, download=DOWNLOAD)
         return {
-            **container(NODE, self.image, environment, secrets={}),
+            **container(NODE, self.image, environment, self.secrets),
             **(EXEC_LABEL if self.execute_command else {}),
             "essential": True,
             "user": str(USER_ID),
-            "entryPoint": [],
-            "command": [],
+            "entryPoint": [executable],
+            "command": arguments,
             "portMappings": [
                 {"containerPort": port} for port in (cluster.ports.application, cluster.ports.management)
             ],
@@ -93,7 +102,7 @@ class TaskDefinitions:
     """Creates the task definitions, and keeps them up to date while a team adds to the tasks.
 
     Args:
-        scope: the cluster's construct, which gets the warnings and the resources that all tasks share.
+        scope: the cluster's construct, which gets the warnings.
         node: the nodes' container.
         size: the size of a task without sidecars.
         architecture: CPU architecture of the images.
@@ -101,9 +110,6 @@ class TaskDefinitions:
         task_role: the role of the applications.
         logs: the containers' default log group.
         file_system: the file system with the core nodes' volumes.
-        kms_key_arn: see `ProgramStore`.
-        has_generated_keys: see `ProgramStore`.
-        omitted_repairs: learns of the repairs that a task cannot get.
 
     Attributes:
         containers: what the team has added. Call `update` after a change.
@@ -121,9 +127,6 @@ class TaskDefinitions:
         task_role: ServiceRole,
         logs: Logs,
         file_system: FileSystem | None,
-        kms_key_arn: str | None,
-        has_generated_keys: bool,
-        omitted_repairs: OmittedRepairs,
     ) -> None:
         self.containers = TaskContainers()
         self.size = size
@@ -135,15 +138,6 @@ class TaskDefinitions:
         self._logs = logs
         self._file_system = file_system
         self._tasks: dict[str | None, _Task] = {}
-        self._store = ProgramStore(
-            scope,
-            node.cluster.name,
-            execution_role=execution_role,
-            kms_key_arn=kms_key_arn,
-            has_generated_keys=has_generated_keys,
-            release=self._release_store,
-        )
-        self._supervisor = TaskSupervisor(scope, node.cluster, self._store, omitted_repairs)
 
     def add(self, scope: Construct, node_id: str | None) -> EcsTaskDefinition:
         """Add the task definition of a core node, or without `node_id` that of the workers."""
@@ -193,31 +187,23 @@ class TaskDefinitions:
 
     def update(self, method: str) -> None:
         """Write the changes of a public method into the task definitions, and warn of those that it cannot reach."""
-        self._refresh()
+        for node_id, task in self._tasks.items():
+            task.containers.update(self._render_containers(node_id))
+            task.memory.update(str(self.size.memory_mib))
         if assigned := [id_ or "workers" for id_, task in self._tasks.items() if task.containers.is_assigned]:
             Annotations.of(self._scope).add_warning(
                 f"{method} does not change the container_definitions that you have assigned for "
                 f"{', '.join(assigned)}: assign them after this call"
             )
 
-    def _refresh(self) -> None:
-        for node_id, task in self._tasks.items():
-            task.containers.update(self._render_containers(node_id))
-            task.memory.update(str(self.size.memory_mib))
-
     def _render_containers(self, node_id: str | None) -> str:
         name = node_id or "workers"
         has_volume = bool(self._file_system and node_id)
         node = self._node.render(node_id, cpu_units=self.size.cpu_units, has_volume=has_volume)
         log_options = log_configuration(self._scope, self._logs, name)["logConfiguration"]["options"]
-        draft = TaskDraft(
-            name=name,
-            role=_role_of(node_id),
-            cluster=self._node.cluster,
-            containers=self.containers.render(node, log_options),
-            secrets=self._node.secrets,
-        )
-        return encode_json(self._supervisor.complete(draft))
+        containers = self.containers.render(node, log_options)
+        TASK_BYTES.enforce(self._scope.node.path, _measure(containers))
+        return encode_json(containers)
 
     def _check_assigned_memory(self) -> None:
         least = self.size.least_mib
@@ -227,13 +213,8 @@ class TaskDefinitions:
                 f"node and sidecars need {least} MiB: raise the memory that you have assigned"
             )
 
-    def _release_store(self) -> bool:
-        """Do without the stored programs if every task can, and return whether they do."""
-        assigned = (task.containers.value for task in self._tasks.values() if task.containers.is_assigned)
-        if self._supervisor.needs_store or any(
-            self._store.is_used_by(resolve_tokens(self._scope, each)) for each in assigned
-        ):
-            return False
-        self._store.remove()
-        self._refresh()
-        return True
+
+def _measure(containers: Sequence[Mapping[str, Any]]) -> int:
+    """The bytes of container definitions, without the values that are unknown until apply."""
+    text = json.dumps(containers, separators=(",", ":"), ensure_ascii=False, default=str)
+    return len(TOKEN.sub("", text).encode())

@@ -1,0 +1,34 @@
+"""The access settings of every bucket that a stack creates."""
+
+from __future__ import annotations
+
+from cdktf_cdktf_provider_aws.s3_bucket import S3Bucket
+from cdktf_cdktf_provider_aws.s3_bucket_public_access_block import S3BucketPublicAccessBlock
+from constructs import Construct
+
+from aether_infra.aws.constructs.identity import Condition, Statement
+
+
+def block_public_access(scope: Construct, bucket: S3Bucket) -> S3BucketPublicAccessBlock:
+    """Keep a bucket private, whatever policies and ACLs it gets."""
+    return S3BucketPublicAccessBlock(
+        scope,
+        "public-access-block",
+        bucket=bucket.id,
+        block_public_acls=True,
+        block_public_policy=True,
+        ignore_public_acls=True,
+        restrict_public_buckets=True,
+    )
+
+
+def deny_plain_http(bucket: S3Bucket) -> Statement:
+    """The statement of a bucket policy that requires TLS."""
+    return Statement(
+        "DenyPlainHttp",
+        ["s3:*"],
+        [bucket.arn, f"{bucket.arn}/*"],
+        [Condition("Bool", "aws:SecureTransport", ["false"])],
+        effect="Deny",
+        everyone=True,
+    )
