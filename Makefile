@@ -99,7 +99,7 @@ docs: setup ## build the documentation in docs/_build/html; warnings and broken 
 
 .PHONY: bindings
 bindings: setup ## generate the DigitalOcean and Oracle Cloud bindings from tools/schemas/
-	python -m aether_infra.bindgen tools/schemas/digitalocean-2.99.1.json \
+	python -m aether_infra.bindgen tools/schemas/digitalocean-2.99.1.json tools/schemas/digitalocean-2.99.1.additions.json \
 		--out constructs/aether_infra/digitalocean/bindings
 	python -m aether_infra.bindgen tools/schemas/oci-8.28.0.json tools/schemas/oci-8.28.0.additions.json \
 		--provider oracle/oci --out constructs/aether_infra/oracle/bindings

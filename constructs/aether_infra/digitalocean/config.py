@@ -10,7 +10,6 @@ from typing import ClassVar, Final, Literal, Self, TypeAlias
 
 from attrs import frozen
 
-from aether_infra.cluster.access_lists import ACCESS_LISTS
 from aether_infra.cluster.networks import ANYWHERE, is_private
 from aether_infra.config.checks import list_of, network, number, string
 from aether_infra.config.cloud import HOST_NAME, MaintenanceConfig
@@ -224,13 +223,6 @@ class DigitaloceanConfig(CloudSection):
             yield from self.check_capacity("vpc_cidr", capacity, nodes, "each Droplet needs an address")
         if doks:
             yield from self.check_ranges(*self.ranges)
-
-    @rule
-    def _check_access_lists(self) -> Iterator[Problem]:
-        if self.compute == "vm":
-            for path in filter(self.config.raw_value, (f"cloud.{each.name}" for each in ACCESS_LISTS)):
-                message = "needs the repairs of Aether, for which Droplets have no room"
-                yield Problem(path, message, 'use compute = "doks", or remove it')
 
     @rule
     def _check_registry(self) -> Iterator[Problem]:

@@ -35,12 +35,14 @@ def compressed_size(text: str) -> int:
     return len(gzip.compress(text.encode(), GZIP_LEVEL))
 
 
-def check_size(cluster: AetherCluster, user_data: str, limit: int) -> None:
-    """Reject user data that takes more than `limit` bytes when compressed. A reference counts as a short value."""
-    if (size := compressed_size(user_data)) > limit:
+def check_size(cluster: AetherCluster, user_data: str, limit: int, *, compressed: bool = True) -> None:
+    """Reject user data that takes more than `limit` bytes. A reference counts as a short value."""
+    size = compressed_size(user_data) if compressed else len(user_data.encode())
+    if size > limit:
         raise OversizedUserDataError(
-            f"the user data of {cluster.name} takes {size} bytes when compressed, but the cloud allows {limit}. "
-            "Shorten the nodes' settings or environment variables, or move long values into the image"
+            f"the user data of {cluster.name} takes {size} bytes{' when compressed' if compressed else ''}, but the "
+            f"cloud allows {limit}. Shorten the nodes' settings or environment variables, or move long values into "
+            "the image"
         )
 
 

@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     from .project_resources import ProjectResources as ProjectResources
     from .provider import DigitaloceanProvider as DigitaloceanProvider
     from .record import Record as Record
+    from .spaces_bucket import SpacesBucket as SpacesBucket
+    from .spaces_bucket_object import SpacesBucketObject as SpacesBucketObject
     from .ssh_key import SshKey as SshKey
     from .tag import Tag as Tag
     from .uptime_alert import UptimeAlert as UptimeAlert
@@ -59,6 +61,8 @@ _MODULES = {
     "Project": "project",
     "ProjectResources": "project_resources",
     "Record": "record",
+    "SpacesBucket": "spaces_bucket",
+    "SpacesBucketObject": "spaces_bucket_object",
     "SshKey": "ssh_key",
     "Tag": "tag",
     "UptimeAlert": "uptime_alert",

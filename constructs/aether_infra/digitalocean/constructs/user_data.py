@@ -22,7 +22,7 @@ from aether_infra.cluster.machine import (
 )
 from aether_infra.cluster.scripts import read_script, render_template, strip_python_comments
 from aether_infra.digitalocean.deployed import exchange
-from aether_infra.terraform.scripts import add_gzipped_script
+from aether_infra.terraform.strings import encode_base64
 from aether_infra.terraform.user_data import check_size
 
 MAX_BYTES: Final = 64 * 1024
@@ -85,16 +85,10 @@ def render_user_data(
     return re.sub(r"[^\n -~]", lambda found: f"\\U{ord(found[0]):08x}", cloud_config(machine))
 
 
-def add_compressed(scope: Construct, id_: str, cluster: AetherCluster, config: str) -> str:
-    """Like `add_gzip_message`, but reject a cloud-config that is too large."""
-    check_size(cluster, config, (MAX_BYTES - len(MIME_HEADER + GZIP_HEADER)) // 4 * 3)
-    return add_gzip_message(scope, id_, config)
-
-
-def add_gzip_message(scope: Construct, id_: str, config: str) -> str:
-    """Add a local value with a compressed cloud-config, and return the user data that contains it."""
-    return (
-        MIME_HEADER
-        + GZIP_HEADER
-        + TerraformLocal(scope, id_, add_gzipped_script(scope, id_, config)).as_string
-    )
+def add_compressed(
+    scope: Construct, id_: str, cluster: AetherCluster, config: str, limit: int = MAX_BYTES
+) -> str:
+    """Add a local value with a compressed cloud-config, and return user data of at most `limit` bytes with it."""
+    headers = MIME_HEADER + GZIP_HEADER
+    check_size(cluster, config, (limit - len(headers)) // 4 * 3)
+    return headers + TerraformLocal(scope, id_, encode_base64(config, gzip=True)).as_string

@@ -22,6 +22,7 @@ APIS: Final = {
     "google_project_iam_member": "cloudresourcemanager",
     "google_secret_manager": "secretmanager",
     "google_service_account": "iam",
+    "google_storage": "storage",
     "google_tags": "cloudresourcemanager",
 }
 """Maps the prefix of a resource type to the API that it needs."""

@@ -6,7 +6,6 @@ import json
 from collections.abc import Mapping
 from typing import Any, Final
 
-from attrs import evolve
 from cdktf import TerraformResourceLifecycle, Token
 from cdktf_cdktf_provider_google.compute_instance_template import (
     ComputeInstanceTemplate,
@@ -15,20 +14,16 @@ from cdktf_cdktf_provider_google.compute_instance_template import (
 )
 from constructs import Construct
 
-from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.machine import Machine, cloud_config, for_role
+from aether_infra.cluster.machine import Machine, cloud_config
 from aether_infra.cluster.scripts import read_script, render_template, strip_comments
-from aether_infra.cluster.tags import Role
-from aether_infra.gcp.constructs.compat_user_data import EditableInstanceTemplate
 from aether_infra.gcp.constructs.identity import CLOUD_PLATFORM
 from aether_infra.gcp.constructs.registry import Registry
 from aether_infra.gcp.machine_types import disk_type, is_arm, supports_shielded_vm
-from aether_infra.terraform.compat_user_data import UserData
-from aether_infra.terraform.user_data import has_unknown_size, store_programs
+from aether_infra.terraform.strings import escape_template
 
 BOOT_DISK_GIB: Final = 20
-LARGE_USER_DATA_BYTES: Final = 240 * 1024
-"""Google Cloud allows 256 KiB of user data, which cannot be compressed as a whole. The rest is for unknown ids."""
+MAX_USER_DATA_BYTES: Final = 256 * 1024
+"""The limit of a metadata value. Source: https://cloud.google.com/compute/docs/metadata/setting-custom-metadata."""
 METADATA: Final = {
     "block-project-ssh-keys": "true",
     "enable-oslogin": "true",
@@ -50,24 +45,6 @@ STANDARD: Final[dict[str, Any]] = {"provisioning_model": "STANDARD"}
 """Explicit, because the provider keeps the spot settings if the `scheduling` block is removed."""
 
 
-def make_room(
-    scope: Construct, machine: Machine, cluster: AetherCluster, role: Role, secrets: Mapping[str, str]
-) -> tuple[Machine, dict[str, str]]:
-    """If a node's settings are large, or may be, move its programs to other metadata keys. Returns those too."""
-    metadata: dict[str, str] = {}
-
-    def store(name: str, content: str) -> str:
-        metadata[f"aether-{name}"] = content
-        return f"metadata attributes/aether-{name}"
-
-    size = len(cloud_config(for_role(machine, cluster, role)).encode())
-    if has_unknown_size(cluster, secrets) or size > LARGE_USER_DATA_BYTES:
-        machine = evolve(
-            machine, downloads=store_programs(scope, cluster, role, store), download_functions=SCRIPTS
-        )
-    return machine, metadata
-
-
 def add_instance_template(
     scope: Construct,
     id_: str,
@@ -82,7 +59,6 @@ def add_instance_template(
     labels: Mapping[str, str],
     kms_key: str | None,
     spot: bool | None = None,
-    metadata: Mapping[str, str] | None = None,
 ) -> ComputeInstanceTemplate:
     """Add a template for VMs without a public address.
 
@@ -93,8 +69,7 @@ def add_instance_template(
     # The provider's default labels apply to the VMs, but not to their disks.
     default_labels = f"{registry.repository.fqn}.terraform_labels"
     disk_labels = Token.as_string_map(f"${{merge({default_labels}, {json.dumps(dict(labels))})}}")
-    user_data = UserData.add(scope, f"{id_}-user-data", cloud_config(machine))
-    return EditableInstanceTemplate(
+    return ComputeInstanceTemplate(
         scope,
         id_,
         name_prefix=f"{name}-",
@@ -120,7 +95,7 @@ def add_instance_template(
         }
         if supports_shielded_vm(machine_type)
         else None,
-        metadata={**METADATA, **(metadata or {}), "user-data": user_data},
+        metadata={**METADATA, "user-data": escape_template(cloud_config(machine))},
         # Otherwise, a label on the registry alone would replace the template, and so every VM.
         lifecycle=TerraformResourceLifecycle(create_before_destroy=True, ignore_changes=["disk[0].labels"]),
         labels=dict(labels),

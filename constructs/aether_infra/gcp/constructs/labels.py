@@ -13,6 +13,7 @@ LABEL_ARGUMENTS: Final = {
     "google_compute_global_address": "labels",
     "google_container_cluster": "resource_labels",
     "google_secret_manager_secret": "labels",
+    "google_storage_bucket": "labels",
 }
 """The label argument of each resource type. VMs, disks and node pools are labeled where they are created."""
 

@@ -82,6 +82,7 @@ if TYPE_CHECKING:
     from .network_load_balancer_listener import NetworkLoadBalancerListener as NetworkLoadBalancerListener
     from .network_load_balancer_network_load_balancer import NetworkLoadBalancerNetworkLoadBalancer as NetworkLoadBalancerNetworkLoadBalancer
     from .objectstorage_bucket import ObjectstorageBucket as ObjectstorageBucket
+    from .objectstorage_object import ObjectstorageObject as ObjectstorageObject
     from .ons_notification_topic import OnsNotificationTopic as OnsNotificationTopic
     from .ons_subscription import OnsSubscription as OnsSubscription
     from .provider import OciProvider as OciProvider
@@ -163,6 +164,7 @@ _MODULES = {
     "NetworkLoadBalancerListener": "network_load_balancer_listener",
     "NetworkLoadBalancerNetworkLoadBalancer": "network_load_balancer_network_load_balancer",
     "ObjectstorageBucket": "objectstorage_bucket",
+    "ObjectstorageObject": "objectstorage_object",
     "OciProvider": "provider",
     "OnsNotificationTopic": "ons_notification_topic",
     "OnsSubscription": "ons_subscription",

@@ -8,7 +8,6 @@ from cdktf import Token
 from constructs import Construct
 
 from aether_infra.cluster.api_keys import insert_key_list
-from aether_infra.cluster.machine import Machine, cloud_config
 from aether_infra.cluster.scripts import read_script, strip_comments
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.oracle.bindings.core_volume import CoreVolume
@@ -16,7 +15,6 @@ from aether_infra.oracle.bindings.data_oci_core_images import DataOciCoreImages
 from aether_infra.oracle.config import attachment_type
 from aether_infra.oracle.constructs.compartment import Compartment
 from aether_infra.oracle.constructs.registry import needs_login
-from aether_infra.terraform.compat_user_data import UserData
 
 DATA_DEVICE: Final = "/dev/oracleoci/oraclevdb"
 """Source: https://docs.oracle.com/en-us/iaas/Content/Block/References/consistentdevicepaths.htm (as of 2026-11)."""
@@ -64,15 +62,19 @@ def find_machine_image(scope: Construct, compartment: Compartment, shape: str) -
     return images.images.get(0).id
 
 
+def shell_functions() -> str:
+    """The shell script that installs Oracle's CLI, and defines the functions that use it."""
+    return strip_comments(read_scripts("install-cli.sh", "instance.sh"))
+
+
 def machine_settings(image: str, secrets_script: str) -> dict[str, Any]:
     """The fields of `Machine` that all instances share. `secrets_script` can use the functions in `instance.sh`."""
-    functions = strip_comments(read_scripts("install-cli.sh", "instance.sh"))
+    functions = shell_functions()
     login = _log_in_command(image)
     return {
         "image": image,
         "engine": "podman",
         "packages": ("podman",),
-        "download_functions": functions,
         "login_script": login and f"{functions}{login}",
         "secrets_script": f"{functions}{secrets_script}",
     }
@@ -86,8 +88,3 @@ def _log_in_command(image: str) -> str:
     if contains_token(host):
         return f'host={host}\nhost=${{host%%/*}}\ncase $host in *.ocir.io | ocir.*.oci.oracle*) log_in "$host" ;; esac'
     return ""
-
-
-def encode_user_data(scope: Construct, id_: str, machine: Machine) -> str:
-    """Add an instance's cloud-config, and return it compressed to fit into the metadata."""
-    return UserData.add(scope, id_, cloud_config(machine), gzip=True)

@@ -15,7 +15,6 @@ from aether_infra.oracle.constructs.compartment import allow, allow_secrets, sor
 from aether_infra.oracle.constructs.instance import (
     DATA_DEVICE,
     attach,
-    encode_user_data,
     encrypts_in_transit,
     find_machine_image,
     machine_settings,
@@ -28,6 +27,7 @@ from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.manager_construct import ManagerArguments, ManagerConstruct, VmManager
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.signature import validated
+from aether_infra.terraform.vm_cluster import add_user_data
 
 PERMISSIONS: Final = {
     "manage instance-configurations": ("INSTANCE_CONFIGURATION_LAUNCH", "INSTANCE_CONFIGURATION_READ"),
@@ -130,7 +130,7 @@ class Manager(VmManager):
             instance_options={"are_legacy_imds_endpoints_disabled": True},
             availability_config={"recovery_action": "RESTORE_INSTANCE"},
             is_pv_encryption_in_transit_enabled=encrypts_in_transit(shape),
-            metadata={"user_data": encode_user_data(self, "user-data", machine), **nodes.ssh_key},
+            metadata={"user_data": add_user_data(self, "user-data", machine), **nodes.ssh_key},
             lifecycle=TerraformResourceLifecycle(
                 ignore_changes=["launch_volume_attachments", "source_details"],
                 replace_triggered_by=[f"terraform_data.{kind.friendly_unique_id}"],
