@@ -30,7 +30,6 @@ from aether_infra.cluster.machine import update_script
 from aether_infra.cluster.scale_out import growth_percent, growth_step
 from aether_infra.config.cloud import ScalingConfig
 from aether_infra.terraform.builtin import DataResource, resource_address
-from aether_infra.terraform.scripts import add_script
 from aether_infra.terraform.strings import encode_base64, encode_json
 
 START_SECONDS: Final = 900
@@ -137,8 +136,7 @@ class Workers:
         # Azure applies new custom data only when it reimages a VM, but it rolls out a changed extension. Source:
         # https://learn.microsoft.com/en-us/azure/virtual-machine-scale-sets/virtual-machine-scale-sets-upgrade-scale-set
         script = f"set -e\n{update_script(cluster, self.user_data)}{wait}\n"
-        text = add_script(self.scope, "worker-update", script)
-        encoded = TerraformLocal(self.scope, "worker-update", encode_base64(text)).as_string
+        encoded = TerraformLocal(self.scope, "worker-update", encode_base64(script)).as_string
         return [
             LinuxVirtualMachineScaleSetExtension(
                 name="health",
