@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 import json
 import re
-import time
 import tomllib
 import zipfile
 from contextlib import nullcontext
@@ -17,24 +16,24 @@ from attrs import evolve
 from library_jars import read_files
 
 from aether_infra.applications import rollout, serving_copy, session
-from aether_infra.applications.bug_checks.routing_nodes import read_routing_nodes
 from aether_infra.applications.forwarding_workers import PROBLEM, UPGRADE_STEP
 from aether_infra.applications.jars import MANIFEST, RESOURCES, Blueprint
+from aether_infra.applications.unrepaired_nodes import OFF_PROBLEM, OUTDATED_PROBLEM
 from aether_infra.cli import app, app_backup
 from aether_infra.cli.connection import Connection
 from aether_infra.cli.main import run
 from aether_infra.clouds import load_config
+from aether_infra.cluster.jvm_report import format_repaired
 from aether_infra.cluster.releases import DEFAULT_RELEASE
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.management_api import ManagementApi
 
 SHOP = Path(__file__).parents[1] / "applications/shop"
-JOINED_AT = 7
-OVERRIDE = "--allow-skipped-role-checks"
+JOINED_AT = 7000
+INCOMPLETE = "[service=absent][web=applied carriers=ok][repairs=applied heap=1536]"
 ALLOW = "--allow-defects"
 CREATE = "create POST /items/ authenticated"
 PURGE = "purge POST /items/purge role:admin"
-SKIPPED = "POST /items/purge: its role check may be skipped because of POST /items/"
 TOKENS = {"app-http.security_mode": "jwt", "app-http.jwks_url": "https://example.com"}
 
 
@@ -49,7 +48,6 @@ class Cluster(application_api.Cluster):
     url = ""
     workers: tuple[str, ...] = ()
     absent = ""
-    joined_at = JOINED_AT
     failing_download = ""
     """The end of a path whose next download fails."""
 
@@ -59,7 +57,7 @@ class Cluster(application_api.Cluster):
             raise application_api.RefusedError("Operation timed out")
         if path == "/api/nodes/lifecycle":
             return [
-                {"nodeId": node, "state": "ON_DUTY", "updatedAt": self.joined_at}
+                {"nodeId": node, "state": "ON_DUTY", "updatedAt": JOINED_AT}
                 for node in application_api.NODES
                 if node != self.absent
             ]
@@ -74,10 +72,10 @@ class Cluster(application_api.Cluster):
             found["cluster"]["nodes"] = present + [{"id": each} for each in self.workers]
         return found
 
-    def repair(self, *nodes):
-        for node in nodes or application_api.NODES:
-            report = f"{JOINED_AT} [web=applied carriers=ok][repairs=applied heap=1536]"
-            self.config[f"aether-infra.archives.{node}"] = report
+    def report(self, text):
+        self.config |= {
+            f"aether-infra.archives.{node}": f"{JOINED_AT} {text}" for node in application_api.NODES
+        }
 
     def app(self, *arguments):
         return run(["app", *arguments, "--url", self.url])
@@ -118,125 +116,69 @@ def cluster(monkeypatch, tmp_path):
     for name in ("EVERYWHERE_SECONDS", "RETURN_SECONDS", "PUBLISH_SECONDS"):
         monkeypatch.setattr(serving_copy, name, 0)
     fake = Cluster({"admin-key": "ADMIN"}, storage="ok")
+    fake.report(format_repaired(1536))
     with application_api.serve(fake) as fake.url:
         yield fake
 
 
-def test_every_route_that_may_go_wrong_is_named(cluster, capsys):
-    cluster.repair("node-1", "node-3")
-    routes = ["find GET /users/{name} public", "me GET /users/me public", "tag GET /tags/{a}/of/{b} public"]
-    assert cluster.release("1.0.0", [CREATE, PURGE, *routes, "fine GET /fine public"]) == 0
-    output = capsys.readouterr()
-    assert (
-        "warning: these routes may go wrong on nodes that do not report the web repairs (node-2):\n"
-        f"  {SKIPPED}\n"
-        "  GET /tags/{a}/of/{b}: its handler gets the wrong parts of the path\n"
-        "  GET /users/{name}: it may get 404 because of GET /users/me\nTo fix that"
-    ) in output.err
-    assert "every route also accepts paths with surplus segments" in output.err
-    assert (
-        "any API key, because the check of the role admin may be skipped\n  POST /items/purge" in output.out
-    )
+@pytest.mark.parametrize(
+    ("keys", "node"),
+    [
+        pytest.param({"archives.node-2": f"{JOINED_AT} {INCOMPLETE}"}, "node-2", id="an archive is missing"),
+        pytest.param({"archives.node-2": "", "probe.node-2": "128"}, "node-2", id="a Droplet"),
+        pytest.param({"worker.w": "10.0.0.7 serving 0;;;"}, "w", id="a worker on a Droplet"),
+    ],
+)
+def test_an_outdated_node_stops_a_release_until_it_is_upgraded(cluster, capsys, keys, node):
+    cluster.config |= {f"aether-infra.{key}": value for key, value in keys.items()}
+    before = dict(cluster.config)
+    assert cluster.release("1.0.0", [CREATE]) == 1
+    errors = capsys.readouterr().err
+    assert f"{OUTDATED_PROBLEM}: {node}\nDeploy the cluster with this version of Aether Infra." in errors
+    assert "On Droplets and Oracle Cloud VMs, then replace the VMs" in errors
+    assert (cluster.config, cluster.jars, cluster.blueprints) == (before, {}, {})
 
-
-@pytest.mark.parametrize("remedy", ["repairs", "paths", "override"])
-def test_an_update_that_adds_a_skipped_role_check_is_rejected(cluster, capsys, remedy):
-    assert cluster.release("1.0.0", [CREATE]) == 0
-    jars = dict(cluster.jars)
-    assert cluster.release("1.1.0", [CREATE, PURGE]) == 2
-    assert "POST /items/purge: callers without the role admin could run it" in capsys.readouterr().err
-    assert cluster.jars == jars
-
-    if remedy == "repairs":
-        cluster.repair()
-    purge = PURGE.replace("items", "admin") if remedy == "paths" else PURGE
-    assert cluster.release("1.1.0", [CREATE, purge], *([OVERRIDE] if remedy == "override" else [])) == 0
-    assert (SKIPPED in capsys.readouterr().err) == (remedy == "override")
+    cluster.report(format_repaired(1536))
+    cluster.config.pop("aether-infra.worker.w", None)  # Its successor has another id.
+    assert cluster.release("1.0.0", [CREATE, PURGE]) == 0
+    assert "repairs" not in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
-    ("report", "code"),
+    ("report", "probe", "absent"),
     [
-        pytest.param(
-            "7 [web=applied carriers=ok][repairs=applied heap=1536]", 0, id="it had the web repairs"
-        ),
-        pytest.param("7 [web=absent carriers=ok][repairs=applied heap=1536]", 2, id="it lacked them"),
-        pytest.param("", 2, id="it has never reported"),
+        pytest.param("", "127", "", id="it has just started"),
+        pytest.param(f"1 {INCOMPLETE}", "1", "", id="it has just been upgraded"),
+        pytest.param(f"{JOINED_AT} {INCOMPLETE}", "999", "node-3", id="it is down"),
+        pytest.param("", "999", "node-3", id="it is down and has never reported"),
     ],
 )
-def test_a_core_node_that_is_down_counts_with_its_last_report(cluster, report, code):
-    cluster.repair()
-    assert cluster.release("1.0.0", [CREATE]) == 0
-    cluster.config["aether-infra.archives.node-3"] = report
-    cluster.absent = "node-3"
-    assert cluster.release("1.1.0", [CREATE, PURGE]) == code
-
-
-@pytest.mark.parametrize(("seconds", "unrepaired"), [(10, []), (600, [*application_api.NODES])])
-def test_the_last_report_of_a_returning_node_counts_only_while_it_starts(cluster, seconds, unrepaired):
-    cluster.repair()
-    cluster.joined_at = int(time.time() - seconds) * 1000
-    assert read_routing_nodes(ManagementApi.connect(cluster.url, "admin-key")).unrepaired == unrepaired
-
-
-def test_a_known_skipped_check_blocks_no_update_rollback_or_restore(cluster):
+def test_a_core_node_without_a_current_report_stops_no_release(cluster, report, probe, absent):
+    cluster.config |= {"aether-infra.archives.node-3": report, "aether-infra.probe.node-3": probe}
+    cluster.absent = absent
     assert cluster.release("1.0.0", [CREATE, PURGE]) == 0
-    assert cluster.release("1.1.0", [CREATE, PURGE.replace("purge POST", "wipe POST")]) == 0
-    assert cluster.app("backup", "backup.zip") == 0
-    assert cluster.release("1.2.0", [CREATE]) == 0
-    assert cluster.app("restore", "backup.zip", "--yes") == 0
-    assert cluster.app("rollback", "shop") == 0
-    assert cluster.app("rollback", "shop") == 0
+
+
+def test_outdated_nodes_stop_no_recovery(cluster):
+    for version in ("1.0.0", "1.1.0"):
+        assert cluster.release(version, [CREATE], "--stop-first") == 0
+    cluster.report(INCOMPLETE)
+    for command in ("backup b.tgz", "rollback shop", "delete shop --yes", "restore b.tgz --yes"):
+        assert cluster.app(*command.split()) == 0
     assert "com.example:shop-web:1.1.0" in cluster.loaded
 
 
-def test_an_update_may_not_widen_a_skipped_check(cluster):
-    assert cluster.release("1.0.0", [CREATE.replace("authenticated", "role:staff"), PURGE]) == 0
-    assert cluster.release("1.1.0", [CREATE, PURGE]) == 2
+def test_a_release_only_warns_if_the_repairs_are_off(cluster, capsys):
+    cluster.report("[repairs=off heap=1536]")
+    assert cluster.release("1.0.0", [CREATE, PURGE]) == 0
+    assert capsys.readouterr().err.count(f"warning: node-1, node-2, node-3: {OFF_PROBLEM}") == 1
 
 
-def test_a_new_application_may_not_expose_the_route_of_another(cluster, capsys):
-    assert cluster.release("1.0.0", [PURGE]) == 0
-    assert cluster.release("1.0.0", [CREATE], name="other") == 2
-    assert "POST /items/purge in com.example:shop-web: its role check may be" in capsys.readouterr().err
-
-
-def test_a_check_that_is_skipped_while_both_versions_serve_needs_stop_first(cluster, capsys):
-    assert cluster.release("1.0.0", [CREATE]) == 0
-    assert cluster.release("1.1.0", [PURGE]) == 2
-    errors = capsys.readouterr().err
-    assert "skipped because of the old version's POST /items/" in errors
-    assert "(add --stop-first; " in errors
-    assert cluster.release("1.1.0", [PURGE], "--stop-first") == 0
-    assert "may go wrong" not in capsys.readouterr().err
-
-
-def test_an_update_may_give_a_route_a_role_and_remove_it(cluster):
-    for version, policy in (("1.0.0", "authenticated"), ("1.1.0", "role:admin"), ("1.2.0", "public")):
-        assert cluster.release(version, [f"purge POST /purge {policy}"]) == 0
-
-
-def test_routes_that_cannot_be_checked_are_no_evidence(cluster, capsys):
+def test_a_handwritten_router_is_named(cluster, capsys):
     assert cluster.release("1.0.0", [], name="hooks") == 0
     output = capsys.readouterr()
     assert "cannot list the routes of com.example:hooks-web:1.0.0 or tell who can call them" in output.err
     assert "without HTTP routes" not in output.out
-    assert cluster.release("1.0.0", [CREATE, PURGE]) == 0
-    assert re.search(
-        r"routes of com.example:hooks-web:1.0.0 .*: its router is written by hand", capsys.readouterr().err
-    )
-    del cluster.jars["com.example:shop-web:1.0.0"]
-    assert cluster.release("1.1.0", [CREATE, PURGE]) == 2
-    assert re.search(
-        r"routes of com.example:shop-web:1.0.0 .*: its JAR cannot be read", capsys.readouterr().err
-    )
-
-
-def test_repaired_nodes_get_no_route_wrong(cluster, capsys):
-    cluster.repair()
-    routes = ["all GET /items role:admin", "one GET /items/new public", CREATE, PURGE]
-    assert cluster.release("1.0.0", routes) == 0
-    assert not re.search("may go wrong|surplus", capsys.readouterr().err)
 
 
 @pytest.mark.parametrize(
@@ -311,7 +253,7 @@ def test_endpoint_tables_are_rejected_until_they_move_to_the_nodes(cluster, monk
 def test_with_a_url_endpoint_tables_are_rejected_once_a_worker_has_reported(cluster, capsys):
     assert cluster.release("1.0.0", [CREATE], resources=ENDPOINTS) == 0
     assert f"warning: blueprint.jar {LACKED}. If the cluster can have workers" in capsys.readouterr().err
-    cluster.config["aether-infra.worker.w"] = "10.0.0.7 serving 0;;;"
+    cluster.config["aether-infra.worker.w"] = f"10.0.0.7 serving 0;;;{format_repaired(1536)}"
     assert cluster.release("1.1.0", [CREATE], resources=ENDPOINTS) == 2
 
 
@@ -351,7 +293,6 @@ LIST = {"infra.public.routes": "GET /open/{x},* /listed,GET /admin/*"}
     ],
 )
 def test_access_follows_the_jar_and_the_settings_of_the_node(cluster, capsys, settings, expected):
-    cluster.repair()
     cluster.settings |= settings
     assert cluster.release("1.0.0", MIXED, "--json") == 0
     output = capsys.readouterr()
@@ -362,12 +303,11 @@ def test_access_follows_the_jar_and_the_settings_of_the_node(cluster, capsys, se
 
 
 def test_routes_are_grouped_by_their_callers(cluster, capsys):
-    cluster.repair("node-1", "node-2")
     cluster.settings |= LIST | TOKENS
     assert cluster.release("1.0.0", [*MIXED[:4], "old GET /old"]) == 0
     output = capsys.readouterr()
     assert output.out.splitlines()[1:] == [
-        "Callers: anyone, but nodes without the web repairs demand a token",
+        "Callers: anyone",
         "  GET /open/{id}",
         "Callers: any token",
         "  GET /unlisted",
@@ -477,7 +417,6 @@ def test_a_defect_of_the_running_version_only_gets_a_warning(cluster, capsys, na
 
 @pytest.mark.parametrize("remedy", ["path", "removal", "override"])
 def test_a_route_that_another_application_serves_is_rejected(cluster, capsys, remedy):
-    cluster.repair()
     assert cluster.release("1.0.0", ["find GET /items/{id} public", CREATE]) == 0
     route = "show GET /items/{name}/ public"
     assert cluster.release("1.0.0", [route], name="other") == 2
@@ -495,7 +434,6 @@ def test_a_route_that_another_application_serves_is_rejected(cluster, capsys, re
 
 
 def test_a_route_that_takes_some_requests_of_another_application_gets_a_warning(cluster, capsys):
-    cluster.repair()
     assert cluster.release("1.0.0", ["find GET /items/{id} public"]) == 0
     routes = ["a GET /items/new public", "b PUT /items/{id} public", "c GET /items/{id}/tags public"]
     assert cluster.release("1.0.0", [*routes, "d GET /{any}/{id} public"], name="other") == 0
@@ -503,7 +441,6 @@ def test_a_route_that_takes_some_requests_of_another_application_gets_a_warning(
 
 
 def test_a_jar_that_cannot_be_compared_is_named(cluster, capsys):
-    cluster.repair()
     assert cluster.release("1.0.0", [CREATE], scripts={"V1__a": "a"}) == 0
     del cluster.jars["com.example:shop-web:1.0.0"], cluster.jars["com.example:shop:1.0.0"]
     assert cluster.release("1.0.0", [CREATE], name="other", scripts={"V1__b": "b"}) == 0

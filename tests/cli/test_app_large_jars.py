@@ -17,6 +17,7 @@ from aether_infra.applications import repository, serving_copy, session
 from aether_infra.applications.jars import Blueprint, original_of
 from aether_infra.applications.packaging import new_nodes
 from aether_infra.cli.main import run
+from aether_infra.cluster.jvm_report import format_repaired
 from aether_infra.remote import management_api
 
 JOINED_AT = 1000
@@ -40,7 +41,7 @@ class Cluster(application_api.Cluster):
 
     def repair(self, *nodes, heap_mib=1536):
         for node in nodes or application_api.NODES:
-            self.config[f"aether-infra.archives.{node}"] = f"{JOINED_AT} [repairs=applied heap={heap_mib}]"
+            self.config[f"aether-infra.archives.{node}"] = f"{JOINED_AT} {format_repaired(heap_mib)}"
 
     def app(self, *arguments):
         return run(["app", *arguments, "--url", self.url])
@@ -87,12 +88,14 @@ def cluster(start):
 
 def test_the_old_limit_and_layout_stay_until_every_node_has_the_repairs(cluster, capsys):
     cluster.repair("node-1", "node-3")
+    cluster.config["aether-infra.archives.node-2"] = f"{JOINED_AT} [repairs=off heap=1536]"
     assert cluster.release("1.0.0", 7) == 2
     assert "the limit is 7 MiB while the repairs are not active on node-2" in capsys.readouterr().err
     assert not cluster.jars
     assert cluster.release("1.0.0", 1) == 0
     assert cluster.running == read_given()
     cluster.repair("node-2")
+    capsys.readouterr()
     assert cluster.release("2.0.0", 7) == 0
     assert "warning" not in capsys.readouterr().err
 

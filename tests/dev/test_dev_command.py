@@ -41,14 +41,15 @@ if "-version" in sys.argv:
     sys.stderr.write(f"    java.home = {home}\\n    java.specification.version = {behavior['version']}\\n")
     sys.exit()
 print("a line of the log \\x1b[2J", flush=True)
+with open("repairs.txt", "w") as file:
+    file.writelines(f"{line}\\n" for line in behavior["repairs"])
 if behavior["exits"]:
     sys.exit(behavior["exits"])
 with open("aether.toml") as file:
     settings = file.read()
 ports = [os.environ["MANAGEMENT_PORT"], os.environ["CLUSTER_PORT"], *behavior["bound"]]
-for agent, lines in {"DevAgent": ports, "RepairAgent": behavior["repairs"]}.items():
-    with open(f"{agent}.txt", "w") as file:
-        file.writelines(f"{line}\\n" for line in lines)
+with open("dev.txt", "w") as file:
+    file.writelines(f"{port}\\n" for port in ports)
 with open(f"{home}/started.json", "w") as file:
     json.dump({"pid": os.getpid(), "input": [settings, dict(os.environ), sys.argv]}, file)
 os.mkdir(f"{home}/ready")
@@ -83,8 +84,7 @@ class Computer:
 
     def run(self, *arguments, steps=(), **behavior):
         """Run the command. Whenever it is idle, take the next step, and at last send SIGTERM."""
-        repairs = ["loaded", "applied", "web: applied", "service: applied"]
-        defaults = {"version": "25", "exits": 0, "bound": [self.port], "repairs": repairs}
+        defaults = {"version": "25", "exits": 0, "bound": [self.port], "repairs": ["loaded", "applied"]}
         (self.fake.home / "behavior.json").write_text(json.dumps(defaults | behavior), "utf-8")
         remaining = iter([*steps, lambda: signal.raise_signal(signal.SIGTERM)])
         self.monkeypatch.setattr(dev, "time", SimpleNamespace(sleep=lambda _: next(remaining)()))
@@ -134,7 +134,7 @@ def test_without_arguments_it_serves_the_demo_and_reports_the_repairs(computer, 
     assert computer.run() == 0
     assert computer.greet() == "Hello, you!"
     jvms = read_jvms(computer.api, SharedState.read(computer.api), read_membership(computer.api))
-    assert (jvms.without_service_repairs, jvms.without_web_repairs, jvms.smallest_heap_mib) == ([], [], 1536)
+    assert (jvms.have_repairs, jvms.unconfirmed, jvms.smallest_heap_mib) == (True, [], 1536)
     printed = capsys.readouterr()
     assert printed.out.endswith(f'curl -H "X-API-Key: key" http://127.0.0.1:{computer.port}/hello/name\n')
     assert "a line of the log \\x1b[2J" in printed.err
@@ -314,9 +314,9 @@ def test_the_end_of_the_node_ends_the_command(computer, capsys):
         ({"exits": 3}, 1, "has run out of memory"),
         ({"bound": []}, 1, "to loopback"),
         (
-            {"repairs": ["loaded", "applied", "web: unknown class"]},
+            {"repairs": ["loaded", "unknown class"], "exits": 1},
             1,
-            "do not fit the node's JAR: web: unknown",
+            "do not fit the node's JAR: unknown class. It must be the JAR of Aether 1.0.0-alpha",
         ),
         ({"repairs": []}, 1, "has not loaded the repairs"),
     ],
@@ -326,6 +326,12 @@ def test_nothing_is_deployed_unless_the_node_is_right(behavior, code, message, c
     assert message in capsys.readouterr().err
     assert not computer.fake.jars
     assert not computer.fake.config
+
+
+def test_a_wrong_jar_is_named_even_if_the_node_exits_before_the_first_check(computer, capsys, monkeypatch):
+    monkeypatch.setattr(node.LocalNode, "_find_time_on_duty", lambda self: self._process.wait(30) and 0)
+    assert computer.run(repairs=["loaded", "unknown class"], exits=1) == 1
+    assert "[2J\nerror: the repairs do not fit the node's JAR: unknown class" in capsys.readouterr().err
 
 
 def test_java_on_the_path_replaces_a_stale_java_home(computer, monkeypatch):

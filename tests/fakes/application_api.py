@@ -68,7 +68,7 @@ class Cluster:
     accepts_writes: bool = True
     maven: dict[str, bytes] = field(factory=dict)
     """The JARs of a remote repository, which is served below `/maven`."""
-    has_service_repairs: bool = False
+    has_repairs: bool = False
     """Whether the nodes accept a publisher without a subscriber."""
 
     @property
@@ -117,7 +117,7 @@ class Cluster:
             self.read_manifest(artifact)
         published = self.list_tables(artifacts, "publish.topic")
         orphans = published and published - self.list_tables(artifacts, "topic.subscription")
-        if orphans and not self.has_service_repairs:
+        if orphans and not self.has_repairs:
             raise RefusedError(
                 f"Publisher topics with no subscribers in blueprint: {', '.join(sorted(orphans))}"
             )

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import json
+import re
+import subprocess
 from datetime import UTC, datetime
+from importlib.resources import files
 from typing import Any
 
 import pytest
@@ -12,6 +15,7 @@ from deployed_cluster import LABELS, READY, TASKS, Deployment, Servers, task
 from aether_infra.cli.main import run
 from aether_infra.cli.target import Target
 from aether_infra.operations.logs import CANNOT_START, JOINED, NOT_READY, SERVING
+from aether_infra.operations.platform_health import START_REMEDY
 from aether_infra.provisioning import node_watch
 
 CAUSE = "java.lang.UnsatisfiedLinkError: failed to map segment"
@@ -115,6 +119,61 @@ def test_each_command_shows_a_fatal_error(
     node = "aether-node-1" if case == "kubernetes" else "node-1"
     assert run(["logs", "--node", node, "--level", "error"]) == 0
     assert capsys.readouterr().out.endswith(f"{FATAL}\n")
+
+
+def list_bundle_errors() -> list[str]:
+    """The lines with which the start command and a VM's download fail."""
+    lines = []
+    for path in ("bundle/unpack.sh.in", "cluster/deployed/download.sh.in"):
+        script = files("aether_infra").joinpath(path).read_text("utf-8")
+        [line] = re.findall(r'echo "(.*\$1)" >&2', script)
+        lines += [line.replace("$1", cause) for cause in re.findall(r"\bfail '(.*?)'", script)]
+    return sorted({*lines})
+
+
+def log_repairs_error() -> str:
+    """The line of a node whose repairs do not fit its build of Aether."""
+    script = files("aether_infra").joinpath("bundle/supervisor/main/load-repairs.sh").read_text("utf-8")
+    others = """
+        log() { echo "aether-infra: $*"; }; lacks_repairs() { :; }; record_restart() { :; }; pause() { :; }
+        explain_missing_repairs() { echo 'unknown class'; }
+    """
+    command = ["/bin/sh", "-c", f"{script}{others}exit_if_unrepaired"]
+    return subprocess.run(command, capture_output=True, text=True, timeout=30, check=False).stdout.strip()
+
+
+@pytest.mark.further
+@pytest.mark.parametrize("line", list_bundle_errors())
+def test_status_quotes_an_error_about_the_bundle(
+    line: str, deployed: Deployment, capsys: pytest.CaptureFixture[str]
+) -> None:
+    create(deployed, "gcp-vm", "curl: (22) The requested URL returned error: 403", line)
+    assert run(["status"]) == 1
+    error = capsys.readouterr().err
+    assert f"Its log says: the node cannot start: {line.removeprefix(CANNOT_START)}\n" in error
+    assert START_REMEDY in error
+
+
+@pytest.mark.further
+@pytest.mark.parametrize("case", ["aws", "gcp-vm", "kubernetes"])
+def test_status_quotes_how_to_run_another_build(
+    case: str, deployed: Deployment, capsys: pytest.CaptureFixture[str]
+) -> None:
+    create(deployed, case, log_repairs_error(), LEADERLESS)
+    assert run(["status"]) == 1
+    error = capsys.readouterr().err
+    assert re.search("cannot start: the repairs of Aether do not load: unknown class.*repairs = false", error)
+    assert START_REMEDY in error
+
+
+def test_a_failed_download_is_forgotten_once_the_supervisor_runs(
+    deployed: Deployment, capsys: pytest.CaptureFixture[str]
+) -> None:
+    create(deployed, "gcp-vm", f"{CANNOT_START}cannot download its bundle", LEADERLESS)
+    watch_deployment()
+    error = capsys.readouterr().err
+    assert "Its log says: the core nodes have no leader\n" in error
+    assert "cannot start" not in error
 
 
 @pytest.mark.further

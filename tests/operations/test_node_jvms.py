@@ -1,4 +1,4 @@
-"""A node counts as repaired only if its running process says so."""
+"""What the CLI concludes from the nodes' reports of their repairs."""
 
 from __future__ import annotations
 
@@ -9,20 +9,19 @@ import pytest
 from deployed_cluster import Deployment, Servers
 
 from aether_infra.applications.desired import SharedState
-from aether_infra.applications.node_jvms import NodeJvms, find_last_report, read_jvms
+from aether_infra.applications.node_jvms import NodeJvms, read_jvms
 from aether_infra.cli.main import run
-from aether_infra.cluster.jvm_report import JvmReport, Repairs
+from aether_infra.cluster.jvm_report import JvmReport, Repairs, format_repaired
 from aether_infra.operations.causes import Finding
 from aether_infra.operations.health_result import ClusterHealth
-from aether_infra.operations.missing_repairs import FAILED_WEB_REPAIRS, NO_REPORT
+from aether_infra.operations.missing_repairs import NO_REPORT, OUTDATED
 from aether_infra.provisioning.health import wait_until_healthy
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.membership import read_membership
 
-APPLIED = "[repairs=applied heap=1536]"
-FAILED = "[repairs=failed heap=512]"
-WEB = "[web=applied carriers=ok]"
-SERVICE = "[service=applied]"
+APPLIED = "[service=applied][web=applied carriers=ok][repairs=applied heap=1536]"
+FAILED = "[service=failed][web=failed carriers=ok][repairs=failed heap=512]"
+OFF = "[repairs=off heap=256]"
 WORKER = "10.0.0.9 serving 0;;;"
 
 
@@ -40,9 +39,9 @@ def lifecycles(deployed: Deployment, monkeypatch: pytest.MonkeyPatch) -> list[ob
     return states
 
 
-def read(deployed: Deployment, *expected_workers: str) -> NodeJvms:
+def read(deployed: Deployment) -> NodeJvms:
     api = ManagementApi(deployed.url, "admin-key")
-    return read_jvms(api, SharedState.read(api), read_membership(api), expected_workers)
+    return read_jvms(api, SharedState.read(api), read_membership(api))
 
 
 @pytest.mark.parametrize(
@@ -51,7 +50,8 @@ def read(deployed: Deployment, *expected_workers: str) -> NodeJvms:
         pytest.param("worker.w", WORKER + APPLIED, [], 1536, id="all have them"),
         pytest.param("archives.gone", f"7 {FAILED}", [], 1536, id="a former member"),
         pytest.param("archives.node-2", f"7 {FAILED}", ["node-2"], 512, id="they have failed"),
-        pytest.param("archives.node-2", f"6 {APPLIED}", ["node-2"], 0, id="an earlier process"),
+        pytest.param("archives.node-2", f"7 {OFF}", ["node-2"], 256, id="they are off"),
+        pytest.param("worker.w", WORKER + OFF, ["w"], 256, id="they are off on a worker"),
         pytest.param("archives.node-2", "7 applied", ["node-2"], 0, id="malformed"),
         pytest.param("worker.w", WORKER, ["w"], 0, id="a worker without a report"),
     ],
@@ -68,80 +68,32 @@ def test_unknown_means_no(
     )
 
 
-def report_web_repairs(deployed: Deployment) -> None:
-    members = read(deployed).by_node
-    deployed.servers.config |= {f"aether-infra.archives.{id_}": f"7 {WEB}{APPLIED}" for id_ in members}
+@pytest.mark.parametrize("archive", ["service", "web", "repairs"])
+@pytest.mark.parametrize("state", ["failed", "absent"])
+def test_a_node_that_lacks_any_archive_is_outdated(archive: str, state: str) -> None:
+    report = APPLIED.replace(f"{archive}=applied", f"{archive}={state}")
+    assert JvmReport.split(report) == ("", JvmReport(Repairs.OUTDATED, 1536))
 
 
-@pytest.mark.parametrize(
-    ("key", "value", "lacking"),
-    [
-        pytest.param("worker.w", WORKER + WEB + APPLIED, [], id="all have them"),
-        pytest.param("worker.w", WORKER + APPLIED, ["w"], id="a worker without them"),
-        pytest.param("archives.node-2", f"7 [web=failed carriers=ok]{APPLIED}", ["node-2"], id="failed"),
-        pytest.param("archives.node-2", f"7 [web=absent carriers=ok]{APPLIED}", ["node-2"], id="left out"),
-    ],
-)
-def test_the_report_shows_the_web_repairs(
-    deployed: Deployment, key: str, value: str, lacking: list[str]
-) -> None:
-    report_web_repairs(deployed)
-    deployed.servers.config[f"aether-infra.{key}"] = value
-    jvms = read(deployed)
-    assert jvms.without_web_repairs == lacking
-    assert jvms.have_repairs
-
-
-def report_service_repairs(deployed: Deployment) -> None:
-    members = read(deployed).by_node
+def test_the_last_report_counts_until_the_node_has_had_time_for_a_new_one(deployed: Deployment) -> None:
     deployed.servers.config |= {
-        f"aether-infra.archives.{id_}": f"7 {SERVICE}{WEB}{APPLIED}" for id_ in members
+        "aether-infra.archives.node-2": f"6 {APPLIED}",
+        "aether-infra.probe.node-2": "120",
     }
-
-
-@pytest.mark.parametrize(
-    ("key", "value", "lacking"),
-    [
-        pytest.param("worker.w", WORKER + SERVICE + WEB + APPLIED, [], id="all have them"),
-        pytest.param("worker.w", WORKER + WEB + APPLIED, ["w"], id="a worker without them"),
-        pytest.param("archives.node-2", f"7 [service=failed]{WEB}{APPLIED}", ["node-2"], id="failed"),
-        pytest.param("archives.node-2", f"7 [service=absent]{WEB}{APPLIED}", ["node-2"], id="left out"),
-    ],
-)
-def test_the_report_shows_the_service_repairs(
-    deployed: Deployment, key: str, value: str, lacking: list[str]
-) -> None:
-    report_service_repairs(deployed)
-    deployed.servers.config[f"aether-infra.{key}"] = value
     jvms = read(deployed)
-    assert jvms.without_service_repairs == lacking
-    assert jvms.by_node
-    assert not jvms.without_web_repairs
+    assert (jvms.have_repairs, jvms.unconfirmed) == (True, ["node-2"])
+    deployed.servers.config["aether-infra.probe.node-2"] = "121"
+    jvms = read(deployed)
+    assert (jvms.have_repairs, jvms.list_confirmed(Repairs.OUTDATED)) == (False, ["node-2"])
 
 
-def test_the_last_report_outlives_its_process(deployed: Deployment) -> None:
-    deployed.servers.config["aether-infra.archives.node-2"] = f"6 {SERVICE}{WEB}{APPLIED}"
-    report = find_last_report(SharedState.read(ManagementApi(deployed.url, "admin-key")), "node-2")
-    assert (report.web, report.service) == (Repairs.APPLIED, Repairs.APPLIED)
-    assert read(deployed).without_service_repairs.count("node-2") == 1
-
-
-def test_a_worker_without_a_report_lacks_them(deployed: Deployment) -> None:
-    assert read(deployed, "new").without_repairs == ["new"]
-
-
-def test_no_report_counts_if_its_age_cannot_be_read(deployed: Deployment, lifecycles: list[object]) -> None:
+def test_no_report_is_confirmed_if_its_age_cannot_be_read(
+    deployed: Deployment, lifecycles: list[object]
+) -> None:
     lifecycles.append("malformed")
-    assert {*read(deployed).by_node.values()} == {JvmReport()}
-
-
-def test_status_warns_of_failed_repairs(deployed: Deployment, capsys: pytest.CaptureFixture[str]) -> None:
-    deployed.servers.config |= {
-        "aether-infra.archives.node-2": f"7 {FAILED}",
-        "aether-infra.worker.w": WORKER + FAILED,
-    }
-    assert run(["status", "--url", deployed.url]) == 0
-    assert "node-2, w: the repairs have no effect" in "".join(capsys.readouterr())
+    jvms = read(deployed)
+    assert jvms.by_node
+    assert not jvms.confirmed
 
 
 @pytest.mark.parametrize(
@@ -149,34 +101,19 @@ def test_status_warns_of_failed_repairs(deployed: Deployment, capsys: pytest.Cap
     [
         pytest.param({}, "", id="all have them"),
         pytest.param({"worker.w": "10.0.0.9 starting 0;;;"}, "", id="a worker starts"),
-        pytest.param({"worker.w": WORKER}, "w: no repairs are reported, so role", id="off, or on a Droplet"),
         pytest.param(
-            {"archives.node-2": ""},
-            "node-2: no repairs are reported",
-            id="a silent member",
+            {"archives.node-2": f"7 {OFF}", "worker.w": WORKER + OFF},
+            "node-2, w: the repairs are off, so role checks",
+            id="off",
         ),
         pytest.param(
-            {"worker.w": f"{WORKER}[service=absent]{WEB}{APPLIED}"},
-            "w: the service repairs are missing",
-            id="the last is left out",
+            {"archives.node-2": f"7 {FAILED}", "worker.w": WORKER},
+            f"node-2, w: {OUTDATED.summary}. Deploy the cluster",
+            id="outdated",
         ),
+        pytest.param({"archives.node-2": ""}, "node-2: no repairs are reported", id="a silent member"),
         pytest.param(
-            {"archives.node-2": f"7 [service=failed]{WEB}{APPLIED}"},
-            "node-2: the service repairs have no effect, so transactions",
-            id="the last has failed",
-        ),
-        pytest.param(
-            {"worker.w": f"{WORKER}[web=absent carriers=ok]{APPLIED}"},
-            "w: the web repairs are missing",
-            id="left out",
-        ),
-        pytest.param(
-            {"archives.node-2": f"7 [service=failed][web=failed carriers=ok]{APPLIED}"},
-            "node-2: the web repairs have no effect, so role",
-            id="failed",
-        ),
-        pytest.param(
-            {"archives.node-2": f"7 {SERVICE}[web=applied carriers=failed]{APPLIED}"},
+            {"archives.node-2": f"7 {format_repaired(1536, lacks_carriers=True)}"},
             "node-2: the node runs without its carrier threads",
             id="a PID limit",
         ),
@@ -185,7 +122,6 @@ def test_status_warns_of_failed_repairs(deployed: Deployment, capsys: pytest.Cap
 def test_status_warns_of_what_a_node_lacks_and_passes(
     deployed: Deployment, capsys: pytest.CaptureFixture[str], keys: dict[str, str], warning: str
 ) -> None:
-    report_service_repairs(deployed)
     deployed.servers.config |= {f"aether-infra.{key}": value for key, value in keys.items()}
     assert run(["status", "--url", deployed.url]) == 0
     lines = [each for each in capsys.readouterr().err.splitlines() if "repairs" in each or "carrier" in each]
@@ -195,22 +131,19 @@ def test_status_warns_of_what_a_node_lacks_and_passes(
 def test_deploy_does_not_warn_of_nodes_that_have_yet_to_report(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    warnings = [Finding(NO_REPORT, ["node-3"]), Finding(FAILED_WEB_REPAIRS, ["node-1"])]
+    warnings = [Finding(NO_REPORT, ["node-3"]), Finding(OUTDATED, ["node-1"])]
     health = ClusterHealth([], "", [], warnings=warnings)
     monkeypatch.setattr("aether_infra.provisioning.health._check", lambda _: health)
     wait_until_healthy(Mock())
     printed = capsys.readouterr().err
-    assert "node-1: the web repairs have no effect" in printed
+    assert f"node-1: {OUTDATED.summary}" in printed
     assert "node-3" not in printed
 
 
 def test_only_the_end_of_a_text_is_its_report() -> None:
     random = Random(1)  # noqa: S311 - test data
     for _ in range(200):
-        text = "".join(random.choices([FAILED, WEB, SERVICE, "[", "]", ";", " ", "heap=9", "\n"], k=6)) + "."
+        text = "".join(random.choices([FAILED, OFF, "[", "]", ";", " ", "heap=9", "\n"], k=6)) + "."
         assert JvmReport.split(text) == (text, JvmReport())
         assert JvmReport.split(text + APPLIED) == (text, JvmReport(Repairs.APPLIED, 1536))
-        assert JvmReport.split(text + WEB + APPLIED) == (
-            text,
-            JvmReport(Repairs.APPLIED, 1536, Repairs.APPLIED),
-        )
+        assert JvmReport.split(text + OFF) == (text, JvmReport(Repairs.OFF, 256))

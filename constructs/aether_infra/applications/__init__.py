@@ -11,7 +11,8 @@ To read a cluster's state, begin with `observed.py`. The other modules serve the
 - Start and stop instances: `rollout` and `attempt`. Wait for the last nodes: `workers` and `unsaved`.
 - Serve during the switch: `serving_copy`, `temporary_copy` and `renaming`.
 - Hold the lock and write the record: `session`, `lock`, `ledger` and `failover`.
-- Read the cluster: `desired`, `instances`, `core_reports`, `node_jvms`, `forwarding_workers` and `responses`.
+- Read the cluster: `desired`, `instances`, `core_reports`, `node_jvms` and `responses`.
+- Reject a cluster whose upgrade is incomplete: `forwarding_workers` and `unrepaired_nodes`.
 - Read and transfer files: `jars`, `declared_routes`, `migration_scripts`, `repository` and `maven`.
 
 You can skip the subpackages at first. `packaging/` turns files into a version that the nodes can start, `backups/`

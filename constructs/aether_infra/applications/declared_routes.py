@@ -29,9 +29,7 @@ class DeclaredRoute:
     slice: str
     """The slice's coordinates, without the version."""
     handler: str = ""
-    """The name of the slice's method. A slice's routes are searched in that order, or in any order without names."""
-    version: str = ""
-    """Distinguishes the versions of a slice that serve at the same time."""
+    """The name of the slice's method."""
 
     def __str__(self) -> str:
         return f"{self.method} {self.template}"

@@ -11,7 +11,8 @@ from aether_infra.applications.bug_checks import ListedRoute, ReleaseReview
 from aether_infra.applications.jars import Blueprint, Slice
 from aether_infra.applications.observed import Application
 from aether_infra.applications.packaging.new_nodes import wait_for_new_nodes
-from aether_infra.applications.transaction import START_SECONDS, Transaction, begin
+from aether_infra.applications.transaction import START_SECONDS, begin
+from aether_infra.applications.unrepaired_nodes import check_repairs
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.management_api import ManagementApi
 
@@ -24,8 +25,6 @@ class ReleaseOptions:
     start_seconds: float = START_SECONDS
     find_others: Callable[[], Iterable[str]] | None = None
     stop_first: bool = False
-    allows_skips: bool = False
-    """Whether to accept routes whose role check may be skipped."""
     allows_defects: bool = False
     """Whether new defects in migrations, routes and classes only cause warnings."""
 
@@ -57,6 +56,7 @@ def release_application(
         ConfigError: a check has rejected the version, and nothing has changed.
         AetherInfraError: the release has failed. The message says which version serves.
     """
+    check_repairs(api.within(options.timeout_seconds))
     wait_for_new_nodes(api, [each.content for each in slices], options.timeout_seconds)
     with begin(
         api,
@@ -65,20 +65,9 @@ def release_application(
         options.find_others,
         stop_first=options.stop_first,
     ) as transaction:
-        review = _begin_review(transaction, cluster, options)
+        review = ReleaseReview(
+            transaction.api, transaction.record, cluster, allows_defects=options.allows_defects
+        )
         application, served = transaction.deploy(blueprint, slices, review=partial(review.check, blueprint))
         routes = review.describe_routes(served)
     return ReleaseResult(application, routes, review.has_handwritten_router, transaction.api)
-
-
-def _begin_review(
-    transaction: Transaction, cluster: DeployedCluster | None, options: ReleaseOptions
-) -> ReleaseReview:
-    return ReleaseReview(
-        transaction.api,
-        transaction.record,
-        cluster,
-        stop_first=options.stop_first,
-        allows_skips=options.allows_skips,
-        allows_defects=options.allows_defects,
-    )

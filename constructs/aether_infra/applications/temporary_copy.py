@@ -8,7 +8,7 @@ the slices from which it was made:
 
     [service] ARTIFACT SHA1 ...;ID ARTIFACT STAGE SHA1;...
 
-A worker without the service repairs would deliver each event to both versions. It ignores a key with the first word.
+A worker without the repairs would deliver each event to both versions. It ignores a key with the first word.
 """
 
 from __future__ import annotations
@@ -87,14 +87,13 @@ def build_copy(api: ManagementApi, new: Package, running: Package | None) -> Cop
 
 
 def _check_nodes(api: ManagementApi) -> None:
-    """Only the service repairs deliver an event to one build of a subscriber. A node can return without them."""
+    """Only the repairs deliver an event to one build of a subscriber. A node can return with `repairs = false`."""
     nodes = read_membership(api)
     if absent := [node for node in nodes.core if node not in nodes.connected]:
         raise UnsafeCopyError(f"events could arrive twice when {', '.join(absent)} returns")
-    if lacking := read_jvms(api, SharedState.read(api), nodes).without_service_repairs:
-        raise UnsafeCopyError(
-            f"events could arrive twice without the service repairs on {', '.join(lacking)}"
-        )
+    jvms = read_jvms(api, SharedState.read(api), nodes)
+    if lacking := sorted({*jvms.without_repairs, *jvms.unconfirmed}):
+        raise UnsafeCopyError(f"events could arrive twice without the repairs on {', '.join(lacking)}")
 
 
 def _check_subscribers(api: ManagementApi, slices: Sequence[Slice], running: Package | None) -> None:

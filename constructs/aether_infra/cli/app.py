@@ -100,12 +100,6 @@ def choose_start_seconds(timeout: float, start_timeout: float | None) -> float:
 @start_timeout_option
 @stop_first_option
 @click.option(
-    bug_checks.ALLOW_SKIPS,
-    "allows_skips",
-    is_flag=True,
-    help="Deploy even if nodes without the web repairs could then skip a role check that they make now.",
-)
-@click.option(
     bug_checks.ALLOW_DEFECTS,
     "allows_defects",
     is_flag=True,
@@ -120,7 +114,6 @@ def deploy(
     start_timeout: float | None,
     *,
     stop_first: bool,
-    allows_skips: bool,
     allows_defects: bool,
     as_json: bool,
 ) -> None:
@@ -141,7 +134,6 @@ def deploy(
             start_seconds=choose_start_seconds(timeout, start_timeout),
             find_others=_choose_failover(connection.access),
             stop_first=stop_first,
-            allows_skips=allows_skips,
             allows_defects=allows_defects,
         )
         result = release_application(connection.api, blueprint, slices, options, connection.cluster)

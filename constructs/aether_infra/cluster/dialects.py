@@ -87,7 +87,6 @@ class Bug(Enum):
     LACKS_RESOURCES = auto()  # SpiResourceProvider
     KEEPS_METHOD_HISTORY = auto()  # MetricsCollector
     PROTECTS_PUBLIC_ROUTES = auto()  # AppHttpServer.resolveEffectivePolicy
-    MATCHES_PREFIXES = auto()  # AppHttpServer
     DISCARDS_PARAMETERS = auto()  # RouteSourceGenerator
     OMITS_CLASSES = auto()  # PackageSlicesMojo
     BINDS_BY_POSITION = auto()  # RouteSourceGenerator

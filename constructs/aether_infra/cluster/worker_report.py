@@ -50,7 +50,7 @@ class WorkerReport:
     failed_generation: int | None = None
     """That of the last record that the worker has tried, if a version of that record does not start."""
     jvm: JvmReport = field(factory=JvmReport)
-    """See `jvm_report.py`. It has no field of its own in the text, so that the CLI of 0.11.0 can still parse that."""
+    """See `jvm_report.py`."""
     is_overdue: bool = False
     """Whether the leader has seen it behind the record for too long."""
 

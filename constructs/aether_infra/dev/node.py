@@ -18,7 +18,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from aether_infra.applications.desired import write_key
-from aether_infra.cluster.jvm_report import JvmReport, Repairs
+from aether_infra.cluster.jvm_report import format_repaired
 from aether_infra.cluster.ports import Ports
 from aether_infra.cluster.protocol import Key
 from aether_infra.cluster.releases import DEFAULT_VERSION
@@ -152,8 +152,10 @@ class LocalNode:
         """Wait until the node accepts blueprints, and tell `app deploy` that it has the repairs."""
         deadline = time.monotonic() + START_SECONDS
         while not (on_duty_at := self._find_time_on_duty()):
-            self._check_agents()
-            self.check_alive()
+            try:
+                self.check_alive()
+            finally:
+                self._check_agents()  # An agent reports before it ends the JVM, and its error explains the exit.
             if time.monotonic() > deadline:
                 raise CommandError(f"the node is not ready after {START_SECONDS} s: see its log above")
             time.sleep(POLL_SECONDS)
@@ -218,14 +220,8 @@ class LocalNode:
         lines = self._read_report(REPAIR_AGENT)
         if "applied" not in lines:
             raise CommandError(f"the node has not loaded the repairs. {OTHER_RELEASE}")
-        jvm = JvmReport(
-            repairs=Repairs.APPLIED,
-            web=Repairs.APPLIED,
-            service=Repairs.APPLIED,
-            heap_mib=HEAP_MIB,
-            lacks_carriers=any(each.startswith("carriers: ") for each in lines),
-        )
-        write_key(self.api, f"{Key.ARCHIVES}.{NODE_ID}", f"{on_duty_at} {jvm.format()}")
+        jvm = format_repaired(HEAP_MIB, lacks_carriers=any(each.startswith("carriers: ") for each in lines))
+        write_key(self.api, f"{Key.ARCHIVES}.{NODE_ID}", f"{on_duty_at} {jvm}")
 
 
 def _list_absent(expected: Iterable[str], lines: list[str]) -> list[str]:

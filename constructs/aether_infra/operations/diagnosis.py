@@ -30,6 +30,8 @@ from aether_infra.remote.nodes import MISSING, PlatformNode
 
 LOOK_BACK: Final = timedelta(minutes=15)
 """Longer than the platforms' pauses between two starts of a container."""
+BUNDLE: Final = " its bundle"
+"""A part of each fatal error about the bundle: see `unpack.sh.in` and `download.sh.in`."""
 
 
 def explain_nodes(access: ClusterAccess, nodes: Iterable[PlatformNode]) -> list[PlatformNode]:
@@ -117,6 +119,8 @@ def _find_cause(entries: Iterable[LogEntry]) -> str:
             failure = entry.text
         elif entry.text.startswith(NOT_READY):
             waiting = entry.text
+            if BUNDLE in failure:  # The supervisor runs, so a later attempt has got the bundle.
+                failure = ""
     return (failure or waiting).rstrip()
 
 

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from graphlib import TopologicalSorter
 
 import pytest
+import simulated_worker
 from attrs import evolve
 from deployment_scenario import SHOP, Scenario, deploy
 from hypothesis import given, settings
@@ -16,9 +17,10 @@ from simulated_worker import SimulatedWorker
 
 from aether_infra.applications.jars import RESOURCES, Blueprint, list_subscribers, read_slice
 from aether_infra.applications.packaging.stages import find_stages
+from aether_infra.cluster.jvm_report import format_repaired
 
-WEB_REPORT = "[web=applied carriers=ok][repairs=applied heap=1536]"
-REPORT = f"[service=applied]{WEB_REPORT}"
+REPORT = format_repaired(1536)
+OFF = "[repairs=off heap=1536]"
 NO_COPY = "No temporary copy can serve them"
 PLAIN = {"orders": {"publishes": "a"}, "mailer": {"subscribes": "a"}}
 CALLING = {**PLAIN, "mailer": {"subscribes": "a", "calls": ["texts"]}, "texts": {}}
@@ -61,9 +63,9 @@ def read_stages(simulation):
 
 
 def set_repairs(cluster, *, without=()):
-    cluster.has_service_repairs = not without
+    cluster.has_repairs = not without
     for node in cluster.nodes:
-        cluster.config[f"aether-infra.archives.{node}"] = f"0 {WEB_REPORT if node in without else REPORT}"
+        cluster.config[f"aether-infra.archives.{node}"] = f"0 {OFF if node in without else REPORT}"
 
 
 @pytest.fixture
@@ -134,7 +136,7 @@ def test_a_subscriber_that_calls_its_publisher_is_rejected_until_all_nodes_have_
 
 
 def test_a_worker_without_the_repairs_also_rejects_it(repaired):
-    repaired.cluster.config["aether-infra.worker.worker-1"] = f"10.0.1.1 serving 1;;;{WEB_REPORT}"
+    repaired.cluster.config["aether-infra.worker.worker-1"] = f"10.0.1.1 serving 1;;;{OFF}"
     assert "not active on worker-1" in repaired.run(release(CALLING_BACK))
     assert not repaired.stops
 
@@ -150,16 +152,16 @@ def test_a_rollback_to_it_is_rejected_once_the_repairs_are_gone(repaired):
     assert repaired.run(release(PLAIN, "3.0.0")) == "done"
     repaired.cluster.stops.clear()
     set_repairs(repaired.cluster, without=["node-1"])
-    assert "needs the service repairs" in repaired.run(lambda each: each.roll_back(SHOP))
+    assert "needs the repairs" in repaired.run(lambda each: each.roll_back(SHOP))
     assert not repaired.stops
 
 
 @pytest.mark.parametrize("has_repairs", [True, False])
 def test_a_first_deployment_tries_nodes_that_have_not_reported(scenario, capsys, has_repairs):
     assert scenario.run(lambda each: each.delete(SHOP)) == "done"
-    scenario.cluster.has_service_repairs = has_repairs
+    scenario.cluster.has_repairs = has_repairs
     outcome = scenario.run(release(CALLING_BACK))
-    assert "needs the service repairs" in capsys.readouterr().err
+    assert "needs the repairs" in capsys.readouterr().err
     assert outcome == "done" if has_repairs else "no subscribers" in outcome
 
 
@@ -222,16 +224,16 @@ def test_other_subscribers_get_no_copy(repaired, capsys, slices, changed):
 @pytest.mark.parametrize(
     ("key", "value", "node"),
     [
-        ("archives.node-2", f"0 {WEB_REPORT}", "node-2"),
-        ("archives.node-2", f"0 [service=failed]{WEB_REPORT}", "node-2"),
+        ("archives.node-2", f"0 {OFF}", "node-2"),
+        ("archives.node-2", f"0 {REPORT.replace('service=applied', 'service=failed')}", "node-2"),
         ("archives.node-2", f"7 {REPORT}", "node-2"),
-        ("worker.worker-1", f"10.0.1.1 failed 1;;;{WEB_REPORT}", "worker-1"),
+        ("worker.worker-1", f"10.0.1.1 failed 1;;;{OFF}", "worker-1"),
     ],
-    ids=["earlier release", "failed", "earlier process", "worker"],
+    ids=["off", "outdated", "earlier process", "worker"],
 )
 def test_one_node_without_the_repairs_prevents_the_copy(repaired, capsys, key, value, node):
     repaired.cluster.config[f"aether-infra.{key}"] = value
-    assert_no_copy(repaired, capsys, PLAIN, f"without the service repairs on {node}")
+    assert_no_copy(repaired, capsys, PLAIN, f"without the repairs on {node}")
 
 
 def test_a_core_node_that_is_down_prevents_the_copy(repaired, simulation, capsys):
@@ -290,11 +292,12 @@ def test_a_new_worker_starts_a_calling_subscriber(scenario, simulation, change):
 
 
 @pytest.mark.further
-@pytest.mark.parametrize("report", ["service: applied", "web: applied"])
-def test_a_worker_uses_the_copy_only_with_its_own_repairs(repaired, simulation, report):
+@pytest.mark.parametrize("repairs", ["on", "off"])
+def test_a_worker_uses_the_copy_only_with_its_own_repairs(repaired, simulation, monkeypatch, repairs):
     """The command does not know a worker whose report has vanished."""
+    load = simulated_worker.load_functions
+    monkeypatch.setattr(simulated_worker, "load_functions", lambda *call, **_: load(*call, repairs=repairs))
     worker = SimulatedWorker(simulation)
-    (worker.tmp / "repair-agent.txt").write_text(f"applied\n{report}\n")
     simulation.sleep(12)
     del repaired.cluster.config["aether-infra.worker.worker-1"]
     worker.is_cut_off = True
@@ -303,5 +306,5 @@ def test_a_worker_uses_the_copy_only_with_its_own_repairs(repaired, simulation, 
     worker.is_cut_off = False
     simulation.sleep(10)
     has_copy = any("worker-1: starting infra.aether:copy-" in line for line in simulation.log)
-    assert has_copy == (report == "service: applied")
+    assert has_copy == (repairs == "on")
     assert has_copy != any("must leave the load balancer" in line for line in simulation.log)

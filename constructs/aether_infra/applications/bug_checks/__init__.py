@@ -21,12 +21,10 @@ from aether_infra.applications.bug_checks.resources import check_resources
 from aether_infra.applications.bug_checks.review import ReleaseReview
 from aether_infra.applications.bug_checks.route_access import Callers
 from aether_infra.applications.bug_checks.route_listing import ListedRoute, format_routes
-from aether_infra.applications.bug_checks.route_review import ALLOW_SKIPS
 from aether_infra.applications.bug_checks.slice_checks import check_slice, check_unseen_slice
 
 __all__ = [
     "ALLOW_DEFECTS",
-    "ALLOW_SKIPS",
     "Callers",
     "ListedRoute",
     "ReleaseReview",

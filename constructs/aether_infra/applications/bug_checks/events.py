@@ -1,7 +1,7 @@
 """Whether a cluster can start the publishers and subscribers of an application.
 
 Aether rejects a blueprint in which a publisher has no subscriber (PubSubValidator.java, 1.0.0-alpha). Each stage is a
-blueprint of its own. The service repairs lift that rule.
+blueprint of its own. The repairs lift that rule.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from aether_infra.applications.desired import SharedState
 from aether_infra.applications.jars import Slice, list_subscribers
-from aether_infra.applications.node_jvms import read_expected_jvms
-from aether_infra.cluster.jvm_report import JvmReport
+from aether_infra.applications.node_jvms import read_jvms
+from aether_infra.cluster.jvm_report import Repairs
 from aether_infra.config.problems import show
 from aether_infra.errors import Problem
 from aether_infra.progress import report
@@ -52,27 +52,22 @@ def _check_stages(
         if (subscribers := list_subscribers(slices, table))
         and all(stages[each] > stages[publisher.artifact] for each in subscribers)
     ]
-    lacking = _read_unrepaired(api) if early else {}
-    if not lacking:
+    if not early:
         return
+    jvms = read_jvms(api, SharedState.read(api), read_membership(api))
+    if jvms.have_repairs:
+        return
+    lacking = jvms.without_repairs
     hint = (
-        "deploy the cluster with cloud.repairs and wait until aether-infra status lists no missing repairs, "
+        "deploy the cluster with cloud.repairs and wait for all nodes, "
         "or move the methods that the subscriber calls to another slice"
     )
     for publisher, subscribers in early:
         message = (
             f"must start before its subscriber {subscribers[0]}, which depends on it. "
-            f"That needs the service repairs, which are not active on {', '.join(lacking)}"
+            f"That needs the repairs, which are not active on {', '.join(lacking)}"
         )
-        if is_first and all(each == JvmReport() for each in lacking.values()):
+        if is_first and all(jvms.by_node[node].repairs is Repairs.UNKNOWN for node in lacking):
             report(f"warning: {publisher.name} {message}. If the deployment fails, {hint}")
         else:
             yield Problem(publisher.name, message, hint)
-
-
-def _read_unrepaired(api: ManagementApi) -> dict[str, JvmReport]:
-    """The nodes that are not known to have the service repairs."""
-    state = SharedState.read(api)
-    nodes = read_membership(api)
-    jvms = read_expected_jvms(api, state, nodes)
-    return {node: jvms.by_node[node] for node in jvms.without_service_repairs}

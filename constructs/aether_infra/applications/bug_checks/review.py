@@ -9,10 +9,9 @@ from aether_infra.applications.bug_checks.endpoint_tables import check_endpoint_
 from aether_infra.applications.bug_checks.release_checks import Jars, check_release
 from aether_infra.applications.bug_checks.route_access import AccessRules, read_access_rules
 from aether_infra.applications.bug_checks.route_listing import ListedRoute, list_routes, report_access
-from aether_infra.applications.bug_checks.route_review import RouteReview
-from aether_infra.applications.bug_checks.routing_nodes import read_routing_nodes
+from aether_infra.applications.declared_routes import DeclaredRoute
 from aether_infra.applications.desired import Record
-from aether_infra.applications.jars import Blueprint, base_of
+from aether_infra.applications.jars import Blueprint, list_declared_routes
 from aether_infra.applications.responses import Route
 from aether_infra.errors import AetherInfraError, Problem
 from aether_infra.progress import report
@@ -23,7 +22,7 @@ from aether_infra.remote.management_api import ManagementApi
 class ReleaseReview:
     """Reviews a new version before it starts, and describes its routes afterwards.
 
-    Creating it reads the nodes' reports and settings. `cluster` is None if only the URL is known.
+    Creating it reads the node's settings. `cluster` is None if only the URL is known.
     """
 
     def __init__(
@@ -32,41 +31,40 @@ class ReleaseReview:
         record: Record,
         cluster: DeployedCluster | None,
         *,
-        stop_first: bool,
-        allows_skips: bool,
         allows_defects: bool,
     ) -> None:
-        nodes = read_routing_nodes(api)
         self._api = api
         self._cluster = cluster
         self._allows_defects = allows_defects
         self._deployed = DeployedFiles(api, record)
-        self._routes = RouteReview(nodes, stop_first=stop_first, allows_skips=allows_skips)
+        self._routes: list[DeclaredRoute] = []
+        self._handwritten: list[str] = []
         self._rules: AccessRules | None = None
         try:
-            self._rules = read_access_rules(api, nodes)
+            self._rules = read_access_rules(api)
         except AetherInfraError as error:
             report(f"note: cannot tell who can call the routes: {error}")
 
     @property
     def has_handwritten_router(self) -> bool:
         """Whether the checked version serves routes that its JARs do not list."""
-        return bool(self._routes.handwritten)
+        return bool(self._handwritten)
 
     def check(self, blueprint: Blueprint, jars: Jars) -> Iterator[Problem]:
         """Print the warnings, and yield the reasons for a rejection."""
+        self._routes = list_declared_routes(jars)
+        self._handwritten = [jar.artifact for jar in jars.values() if jar and jar.has_handwritten_router]
         yield from check_endpoint_tables(self._api, self._cluster, blueprint)
         yield from check_release(
             self._api, self._deployed, blueprint, jars, allows_defects=self._allows_defects
         )
-        yield from self._routes.check(self._deployed, base_of(blueprint.id), jars)
 
     def describe_routes(self, served: Sequence[Route]) -> list[ListedRoute]:
         """Find out who can call each route of the checked version, and report what that list cannot show."""
-        routes = list(list_routes(served, self._routes.routes, self._routes.faults, self._rules))
+        routes = list(list_routes(served, self._routes, self._rules))
         if self._rules:
             report_access(routes, self._rules)
-        for artifact in self._routes.handwritten:
+        for artifact in self._handwritten:
             report(
                 f"note: cannot list the routes of {artifact} or tell who can call them: its router is written by hand"
             )

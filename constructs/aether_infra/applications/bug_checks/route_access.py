@@ -12,7 +12,6 @@ from typing import Final
 
 from attrs import frozen
 
-from aether_infra.applications.bug_checks.routing_nodes import RoutingNodes
 from aether_infra.applications.declared_routes import PUBLIC, DeclaredRoute
 from aether_infra.applications.responses import read_settings
 from aether_infra.cluster.dialects import Bug
@@ -66,7 +65,6 @@ class AccessRules:
 
     mode: Mode
     public_routes: Sequence[PublicRoute]
-    nodes: RoutingNodes
 
     @property
     def credential(self) -> str:
@@ -77,36 +75,28 @@ class AccessRules:
     def _any_credential(self) -> str:
         return "any token" if self.mode is Mode.TOKEN else "any API key"
 
-    def find_access(self, route: DeclaredRoute, *, may_skip_role: bool = False) -> Access:
+    def find_access(self, route: DeclaredRoute) -> Access:
         """Who can call a route."""
         if not route.policy:
             return UNKNOWN_ACCESS
         if self.mode in {Mode.NONE, Mode.UNCHECKED}:
-            return self._find_unchecked_access(route, may_skip_role=may_skip_role)
-        if route.role and may_skip_role:
-            description = f"{self._any_credential}, because the check of the role {route.role} may be skipped"
-            return Access(Callers.AUTHENTICATED, description)
+            return self._find_unchecked_access(route)
         if route.role:
             return Access(Callers.ROLE, f"{self._any_credential} with the role {route.role}")
         if route.policy == PUBLIC and any(
             each.covers(route.method, route.template) for each in self.public_routes
         ):
-            return Access(Callers.ANYONE, self._describe_anyone())
+            return Access(Callers.ANYONE, "anyone")
         return Access(Callers.AUTHENTICATED, self._any_credential)
 
-    def _find_unchecked_access(self, route: DeclaredRoute, *, may_skip_role: bool) -> Access:
+    def _find_unchecked_access(self, route: DeclaredRoute) -> Access:
         has_role = self.mode is Mode.UNCHECKED and route.role in {"", *IMPLICIT_ROLES}
-        if route.policy == PUBLIC or has_role or may_skip_role:
+        if route.policy == PUBLIC or has_role:
             return Access(Callers.ANYONE, "anyone, because the nodes check no credentials")
         return Access(Callers.NOBODY, "nobody, because the nodes accept no credentials")
 
-    def _describe_anyone(self) -> str:
-        if self.nodes.unrepaired:
-            return f"anyone, but nodes without the web repairs demand {self.credential}"
-        return "anyone"
 
-
-def read_access_rules(api: ManagementApi, nodes: RoutingNodes) -> AccessRules:
+def read_access_rules(api: ManagementApi) -> AccessRules:
     """Read the settings with which the connected node has started. Raises an AetherInfraError if they are unknown."""
     if not api.dialect.has(Bug.PROTECTS_PUBLIC_ROUTES):
         raise CommandError(f"the rules of Aether {api.dialect.name} are not known")
@@ -117,7 +107,7 @@ def read_access_rules(api: ManagementApi, nodes: RoutingNodes) -> AccessRules:
         public_routes = parse_entries(settings.get(LIST_KEY, ""))
     except ValueError as error:
         raise CommandError(f"the node's {VARIABLE} is invalid: {error}") from None
-    return AccessRules(_find_mode(settings), public_routes, nodes)
+    return AccessRules(_find_mode(settings), public_routes)
 
 
 def _check_not_overridden(keys: Collection[str]) -> None:

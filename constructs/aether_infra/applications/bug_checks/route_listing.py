@@ -9,7 +9,6 @@ from typing import Any
 from attrs import frozen
 
 from aether_infra.applications.bug_checks.route_access import UNKNOWN_ACCESS, Access, AccessRules, Callers
-from aether_infra.applications.bug_checks.route_faults import FaultKind, RouteFault
 from aether_infra.applications.declared_routes import PUBLIC, DeclaredRoute
 from aether_infra.applications.responses import Route
 from aether_infra.progress import report
@@ -23,7 +22,6 @@ class ListedRoute:
     declared: DeclaredRoute | None
     """None if only the nodes have its JAR."""
     access: Access
-    faults: Sequence[FaultKind]
 
     def to_json(self) -> dict[str, Any]:
         """Its `--json` representation."""
@@ -32,29 +30,21 @@ class ListedRoute:
             "path": self.route.path,
             "policy": self.declared.policy if self.declared else "",
             "access": self.access.callers,
-            "faults": list(self.faults),
         }
 
 
 def list_routes(
-    routes: Sequence[Route],
-    declared: Sequence[DeclaredRoute],
-    faults: Sequence[RouteFault],
-    rules: AccessRules | None,
+    routes: Sequence[Route], declared: Sequence[DeclaredRoute], rules: AccessRules | None
 ) -> Iterator[ListedRoute]:
     """Add to the served routes what their JARs declare, and what follows from that."""
     remaining = list(declared)
     for route in routes:
         found = next((each for each in remaining if (each.method, each.template) == route), None)
         if not found:
-            yield ListedRoute(route, None, UNKNOWN_ACCESS, ())
+            yield ListedRoute(route, None, UNKNOWN_ACCESS)
             continue
         remaining.remove(found)  # Two routes can have the same template.
-        own = {each.kind for each in faults if each.route == found}
-        access = (
-            rules.find_access(found, may_skip_role=FaultKind.SKIPPED_ROLE in own) if rules else UNKNOWN_ACCESS
-        )
-        yield ListedRoute(route, found, access, [kind for kind in FaultKind if kind in own])
+        yield ListedRoute(route, found, rules.find_access(found) if rules else UNKNOWN_ACCESS)
 
 
 def format_routes(routes: Sequence[ListedRoute]) -> Iterator[str]:
@@ -85,7 +75,4 @@ def report_access(routes: Sequence[ListedRoute], rules: AccessRules) -> None:
 
 def _need_same_credential(routes: Sequence[ListedRoute]) -> bool:
     """Whether one note describes the access to all routes."""
-    return bool(routes) and all(
-        each.access.callers is Callers.AUTHENTICATED and FaultKind.SKIPPED_ROLE not in each.faults
-        for each in routes
-    )
+    return bool(routes) and all(each.access.callers is Callers.AUTHENTICATED for each in routes)

@@ -14,7 +14,7 @@ from aether_infra.progress import report
 from aether_infra.remote.management_api import ApiError, ManagementApi
 
 REPORT_SECONDS: Final = 45
-"""Three rounds of the supervisor's reporter. A node without the repairs never reports."""
+"""Three rounds of the supervisor's reporter."""
 POLL_SECONDS: Final = 1
 
 

@@ -12,6 +12,7 @@ from aether_infra.applications.jars import Slice
 from aether_infra.applications.node_jvms import NodeJvms, read_jvms
 from aether_infra.applications.packaging import layout
 from aether_infra.cluster.dialects import Bug
+from aether_infra.cluster.jvm_report import Repairs
 from aether_infra.errors import Problem
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ManagementApi
@@ -51,10 +52,11 @@ class UploadRules:
         return not self._needs_repairs(content) or self._jvms.have_repairs
 
     def list_missing_reports(self, content: bytes) -> list[str]:
-        """The nodes without a complete report, if a JAR needs one."""
+        """The nodes that have yet to report their heap, if a JAR needs that."""
         if not self._needs_repairs(content):
             return []
-        return sorted(node for node, each in self._jvms.by_node.items() if not each.heap_mib)
+        silent = {node for node, each in self._jvms.by_node.items() if not each.heap_mib}
+        return sorted(silent.difference(self._jvms.list_confirmed(Repairs.OUTDATED)))
 
     def lay_out(self, jar: Slice) -> bytes:
         """The bytes to store. A JAR from a repository or a backup keeps its bytes, and so its checksum."""
