@@ -39,7 +39,7 @@ def fake_nodes(
 ) -> Iterator[None]:
     """Register nodes, and call `add_on` in their control loop.
 
-    A pod becomes ready as soon as its Secrets exist, unless `kubelet` runs the pods instead.
+    A pod becomes ready as soon as its Secrets and ConfigMaps exist, unless `kubelet` runs the pods instead.
     """
     core, stop = client.CoreV1Api(connect(kubeconfig)), Event()
     names = [create_node(core, pool, number) for pool in pools for number in range(pool.size)]
@@ -142,7 +142,7 @@ def run_pods(core: client.CoreV1Api) -> None:
             continue
         if pod.metadata.deletion_timestamp:
             core.delete_namespaced_pod(name, namespace, grace_period_seconds=0)
-        elif pod.status.phase == "Pending" and has_secrets(core, pod):
+        elif pod.status.phase == "Pending" and has_secrets(core, pod) and has_config_maps(core, pod):
             start_pod(core, pod)
 
 
@@ -170,6 +170,21 @@ def start_pod(core: client.CoreV1Api, pod: Any, *, is_ready: bool = True) -> Non
     if ordinal := (pod.metadata.labels or {}).get("apps.kubernetes.io/pod-index"):
         status["podIP"] = f"192.0.2.{int(ordinal) + 1}"
     core.patch_namespaced_pod_status(pod.metadata.name, pod.metadata.namespace, {"status": status})
+
+
+def has_config_maps(core: client.CoreV1Api, pod: Any) -> bool:
+    """Whether the ConfigMaps of a pod's volumes exist.
+
+    Source: https://kubernetes.io/docs/tasks/configure-pod-container/configure-pod-configmap/#restrictions
+    """
+    sources = filter(None, (volume.config_map for volume in pod.spec.volumes or ()))
+    try:
+        for source in sources:
+            if not source.optional:
+                core.read_namespaced_config_map(source.name, pod.metadata.namespace)
+    except client.ApiException:
+        return False
+    return True
 
 
 def has_secrets(core: client.CoreV1Api, pod: Any) -> bool:

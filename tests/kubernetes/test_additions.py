@@ -239,6 +239,27 @@ def test_an_empty_security_context_keeps_what_a_pod_needs_to_start(empty: Any) -
     assert "pass run_as_user=None" in list_warnings(workload)
 
 
+def edit_mounts(mounts: Any) -> dict[str, Any]:
+    return {"container": [{"name": NODE_CONTAINER, "volume_mount": mounts}]}
+
+
+@pytest.mark.parametrize("argument", ["pod", "worker_pod"])
+@pytest.mark.parametrize(
+    ("removal", "remedy"),
+    [
+        ({"volume": None}, {}),
+        ({"container": None}, {}),
+        ({"volume": [{"name": "aether-bundle"}]}, {"volume": [{"name": "bundle"}]}),
+        (edit_mounts(None), edit_mounts([])),
+        (edit_mounts([{"mount_path": "/bundle"}]), edit_mounts([{"mount_path": "/certificates"}])),
+    ],
+)
+def test_removing_the_bundle_is_rejected(argument: str, removal: Any, remedy: Any) -> None:
+    with pytest.raises(ValueError, match=f"^{argument} removes or replaces .* without which no node starts"):
+        create(max_nodes=5, **{argument: removal})
+    create(max_nodes=5, **{argument: remedy})
+
+
 def test_removing_a_default_that_the_pods_depend_on_warns() -> None:
     node = {"name": NODE_CONTAINER, "readiness_probe": {}, "lifecycle": None, "resources": {"limits": {}}}
     workload = create(pod={"container": [node]}, worker_pod={"security_context": None}, max_nodes=5)

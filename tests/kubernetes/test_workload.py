@@ -9,15 +9,16 @@ from typing import Any
 
 import kubernetes_validate
 import pytest
-from aether_infra.cluster.start_command import supervisor_source
 from cdktf import App, TerraformStack, TerraformVariable, Testing
-from launchers import evaluate_launcher, read_supervisor
+from edited_supervisor import change_bundle
 from manifests import manifests, rejected_arguments
 
+from aether_infra.bundle.start_command import start_command
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.kubernetes import AetherWorkload, StoredSecrets
 from aether_infra.kubernetes.constructs.metrics_server import MetricsServer
 from aether_infra.kubernetes.pools import SPOT_POOL, on_pool
+from aether_infra.review.predict import predict_plans
 
 Document = dict[str, Any]
 OLDEST_KUBERNETES = "1.32"
@@ -132,14 +133,28 @@ def test_no_change_replaces_the_stateful_set() -> None:
 
 
 @pytest.mark.further
-def test_variable_expansion_does_not_alter_the_supervisor(everything: Document) -> None:
+def test_variable_expansion_does_not_alter_the_command(everything: Document) -> None:
     (container,) = core_pod(everything)["container"]
-    template = container["command"][2]
-    assert read_supervisor(template) == supervisor_source(
-        AetherCluster(name="orders"), "core", on_kubernetes=True
-    )
+    assert container["command"] == start_command(AetherCluster(name="orders"), "core")
     # Kubernetes replaces $$ by $, and $(NAME) if the container has that variable.
-    assert not re.search(r"\$\([A-Za-z_][A-Za-z0-9_]*\)|\$\$", evaluate_launcher(template))
+    assert not re.search(r"\$[$(]", container["command"][2])
+
+
+def test_a_new_bundle_replaces_all_pods_and_deletes_nothing() -> None:
+    old = declare(max_nodes=5)
+    with change_bundle():
+        new = declare(max_nodes=5)
+    for type_, name in (("stateful_set_v1", "aether-node"), ("deployment_v1", "aether-worker")):
+        before, after = (find(each, type_, name)["spec"]["template"] for each in (old, new))
+        assert before["spec"]["volume"] != after["spec"]["volume"]
+        # The runtime manager finds its outdated workers by this annotation.
+        assert (
+            len({each["metadata"]["annotations"]["aether-infra/settings"] for each in (before, after)}) == 2
+        )
+    (revision,) = (name for name in old["locals"] if "_final_" in name)
+    assert old["locals"][revision] != new["locals"][revision]
+    changes = predict_plans({"team": old}, {"team": new})["team"].resource_changes
+    assert not [each.address for each in changes if each.deletes]
 
 
 def test_readiness_probes_query_the_supervisor(everything: Document) -> None:
@@ -277,7 +292,7 @@ def test_hcl_distinguishes_blocks_from_maps() -> None:
 
 def test_a_change_of_settings_replaces_the_pods(everything: Document) -> None:
     template = find(everything, "stateful_set_v1", "aether-node")["spec"]["template"]
-    (settings,) = everything["resource"]["kubernetes_config_map_v1"]
+    (settings,) = (name for name in everything["resource"]["kubernetes_config_map_v1"] if "settings" in name)
     digest = template["metadata"]["annotations"]["aether-infra/settings"]
     assert digest.startswith(f"${{sha256(jsonencode([merge(kubernetes_config_map_v1.{settings}.data,")
 

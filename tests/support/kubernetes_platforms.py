@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from attrs import define, evolve, field
+from bundle_asset import write_bundle
 from cdktf import App, TerraformStack, TerraformVariable, Testing
 from control_plane import TOKEN, check_executables, wait_until
 from core_pods import BAD_OPTION, CorePods, Pod, Template
@@ -324,6 +325,7 @@ class RealKubernetes(KubernetesPlatform):
     def _run_terraform(self, config: Config, variables: dict[str, Any]) -> str:
         document = json.loads(self.synthesize(self.size, has_override=config.has_override))
         document["provider"]["kubernetes"][0]["config_path"] = str(self.kubeconfig)
+        write_bundle(self.directory, document)
         (self.directory / "main.tf.json").write_text(json.dumps(document, indent=1), "utf-8")
         (self.directory / "terraform.tfvars.json").write_text(json.dumps(variables), "utf-8")
         if not (self.directory / ".terraform").exists():

@@ -53,7 +53,7 @@ NAMES = {
 """API names that are not simply the camel case of the Terraform name."""
 NUMBERS = {"fs_group", "max_surge", "max_unavailable", "port", "replicas", "run_as_group", "run_as_user"}
 """Arguments that the provider takes as strings but sends as numbers. Some can be a name or a percentage."""
-TERRAFORM = {"//", "count", "data_wo_revision", "depends_on", "lifecycle", "provider", "timeouts"}
+TERRAFORM = {"//", "count", "data_wo_revision", "depends_on", "for_each", "lifecycle", "provider", "timeouts"}
 """Arguments that are not part of the manifest, in addition to those that begin with `wait_`."""
 
 
@@ -106,6 +106,8 @@ def _convert(value: Any) -> Any:
         name = "ports" if key == "port" and isinstance(item, list) else NAMES.get(key) or _camel_case(key)
         if key == "cidr" and item.startswith("${"):
             converted[name] = "10.0.0.0/8"  # a reference
+        elif key == "binary_data":  # an expression, or a map of them
+            converted[name] = dict.fromkeys(item if isinstance(item, dict) else ["reference"], "")
         elif key in MAPS or (key == "selector" and "match_labels" not in item):
             converted[name] = item
         else:
@@ -132,7 +134,7 @@ def rejected_arguments(document: Document) -> list[str]:
         given = {
             key: value
             for key, value in arguments.items()
-            if key not in {"//", "count", "depends_on", "lifecycle"}
+            if key not in {"//", "count", "depends_on", "for_each", "lifecycle"}
         }
         found += _find_problems(types, f"{class_}Config", given, f"{type_}.{name}")
     return found

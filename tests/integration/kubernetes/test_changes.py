@@ -11,7 +11,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from bundle_asset import write_bundle
 from control_plane import wait_until
+from real_plans import DELETION
 from real_terraform import TIMEOUT_SECONDS, apply_and_check, assert_unchanged, terraform
 from synthesis import synthesized_stacks
 
@@ -40,6 +42,7 @@ class Cluster:
         (provider,) = stack.setdefault("provider", {"kubernetes": [{}]})["kubernetes"]
         provider["config_path"] = str(self._kubeconfig)
         provider.pop("config_context", None)
+        write_bundle(self.directory, stack)
         # Indent the JSON, because Terraform's errors quote the offending line.
         (self.directory / "cdk.tf.json").write_text(json.dumps(stack, indent=2), "utf-8")
         if not self._initialized:
@@ -275,7 +278,8 @@ def test_an_upgrade_from_version_0_1_0_loses_nothing(cluster: Cluster, core: cli
             more='[cloud.secrets]\nDB_PASSWORD = "kubernetes:aether-db/password"',
         )
     )
-    assert re.search(r"Resources: \d+ added, \d+ changed, 0 destroyed", output), output[-2000:]
+    # Such a resource exists only in the state.
+    assert {address.partition(".")[0] for address in DELETION.findall(output)} <= {"terraform_data"}
     assert core.read_namespace("aether").metadata.uid == namespace.metadata.uid
     assert core.read_namespaced_secret("aether-keys", "aether").data == secret
     assert claims(core, "aether") == old_claims

@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 import yaml
 from azure_api import AzureApi
+from bundle_asset import write_bundle
 from cloud_proxy import deploy_to
 from control_plane import TOKEN, connect, control_plane, wait_until
 from doc_pages import ROOT, blocks
@@ -258,6 +259,7 @@ def test_all_pods_start_and_a_second_plan_is_empty(
         for name, key in secrets:
             create_secret(api, example, name, [key])
 
+    write_bundle(tmp_path, workload)
     with fake_nodes(kubeconfig, list(list_pools(stacks[cloud])), partial(run_add_ons, api, example)):
         apply_stack(tmp_path, workload, find_mirror(PROVIDER))
         pods = core.list_namespaced_pod(example, label_selector="aether-role=core").items
@@ -291,6 +293,7 @@ def test_both_stacks_deploy_with_their_states_on_gitlab(
         with deploy_to(AzureApi(), tmp_path / "azure") as deployment:
             deployment.apply(stacks["azure"])
         stacks["azure-workload"]["provider"]["kubernetes"] = [{"config_path": str(kubeconfig)}]
+        write_bundle(tmp_path / "azure-workload", stacks["azure-workload"])
         with fake_nodes(kubeconfig, list(list_pools(stacks["azure"])), partial(run_add_ons, api, example)):
             apply_stack(tmp_path / "azure-workload", stacks["azure-workload"], find_mirror(PROVIDER))
     stored = {path.rpartition("/")[2]: state for path, state in states.stored.items()}

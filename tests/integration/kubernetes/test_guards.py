@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from bundle_asset import write_bundle
 from cdktf import App, TerraformStack, Testing
 from real_terraform import assert_repeatable, assert_unchanged, terraform
 from synthesis import synthesized_stacks
@@ -53,6 +54,7 @@ class Workspace:
     def run(self, stack: Document, *command: str) -> str:
         stack["terraform"].pop("backend", None)
         stack["provider"]["kubernetes"] = [{"config_path": str(self._kubeconfig)}]
+        write_bundle(self.directory, stack)
         (self.directory / "cdk.tf.json").write_text(json.dumps(stack, indent=2), "utf-8")
         if not (self.directory / ".terraform").exists():
             terraform(self.directory, "init", "-input=false", f"-plugin-dir={os.environ['TF_PLUGIN_MIRROR']}")

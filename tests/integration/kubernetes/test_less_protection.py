@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from bundle_asset import write_bundle
 from cdktf import App, TerraformStack, Testing
 from control_plane import TOKEN, connect, wait_until
 from real_terraform import terraform
@@ -30,6 +31,7 @@ def declare(kubeconfig: Path, image: str = "node:1", **arguments: Any) -> Aether
 
 def apply(directory: Path, workload: AetherWorkload) -> None:
     document = json.loads(Testing.synth(TerraformStack.of(workload)))
+    write_bundle(directory, document)
     (directory / "main.tf.json").write_text(json.dumps(document, indent=1), "utf-8")
     if not (directory / ".terraform").exists():
         terraform(directory, "init", "-input=false", f"-plugin-dir={os.environ['TF_PLUGIN_MIRROR']}")

@@ -25,6 +25,8 @@ from real_pods.cluster import IMAGE, PodCluster
 from real_pods.terminal import show, use_pod_cluster
 from real_terraform import TIMEOUT_SECONDS, assert_unchanged
 
+from kubernetes import client
+
 pytestmark = [
     pytest.mark.emulated,
     pytest.mark.real,
@@ -145,6 +147,14 @@ def test_the_trial_survives_the_loss_of_a_pod_during_a_broken_update(cluster: Po
         recover(cluster, service)
     assert {each.metadata.uid for each in cluster.core.list_persistent_volume().items} == volumes
     assert_unchanged(Path("cdktf.out/stacks/kubernetes-workload"))
+
+    # A real kubelet passes the line of a node that cannot start on to `status`.
+    wrong = {"name": "aether-bundle", "configMap": {"name": "aether-settings"}}
+    client.AppsV1Api(cluster.core.api_client).patch_namespaced_stateful_set(
+        "aether-node", "aether", {"spec": {"template": {"spec": {"volumes": [wrong]}}}}
+    )
+    wait_for_advice("the node cannot start: its bundle is missing or damaged")
+    assert list_endpoints(cluster) == {FIRST, SECOND}
 
     run_cli("destroy", "--confirm", "trial")
     assert not cluster.core.list_pod_for_all_namespaces().items

@@ -75,10 +75,10 @@ def provide_local_volumes(core: client.CoreV1Api, directory: Path) -> None:
             )
 
 
-def greet(host: str, key: str, timeout_seconds: int = 5) -> int | str:
+def greet(host: str, key: str) -> int | str:
     """Call the demo on a new connection, and return the status or the name of the error."""
     try:
-        with closing(HTTPConnection(host, 8070, timeout=timeout_seconds)) as connection:
+        with closing(HTTPConnection(host, 8070, timeout=5)) as connection:
             connection.request("GET", "/hello/you", headers={"X-API-Key": key})
             return connection.getresponse().status
     except (HTTPException, OSError) as error:
@@ -86,21 +86,15 @@ def greet(host: str, key: str, timeout_seconds: int = 5) -> int | str:
 
 
 @contextmanager
-def traffic(
-    host: str, key: str, *, port: int = 8070, has_repairs: bool = True
-) -> Iterator[Counter[int | str]]:
-    """Send ten requests a second on kept connections, even if earlier ones hang, and count the results.
-
-    A stopping node without the repairs fails kept connections, and delays forwarded requests. Its clients therefore
-    connect for each request, and wait as long as a load balancer does.
-    """
+def traffic(host: str, key: str, *, port: int = 8070) -> Iterator[Counter[int | str]]:
+    """Send ten requests a second on kept connections, even if earlier ones hang, and count the results."""
     results: Counter[int | str] = Counter()
     failed_at: list[str] = []
     pools = cycle([KeptConnections(key, 5) for _ in range(CLIENTS)])
 
     def call(pool: KeptConnections) -> None:
         sent_at = time.strftime("%T")
-        result = pool.get(f"http://{host}:{port}/hello/you") if has_repairs else greet(host, key, 60)
+        result = pool.get(f"http://{host}:{port}/hello/you")
         results.update([result])
         if result != HTTPStatus.OK:
             failed_at.append(sent_at)

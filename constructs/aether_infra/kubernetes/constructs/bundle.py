@@ -32,28 +32,26 @@ def add_bundles(scope: Construct, add: AddObject, namespace: Namespace) -> Kuber
     def read(id_: str, name: str) -> KubernetesDataSource:
         return KubernetesDataSource(scope, id_, "config_map_v1", name=name, namespace=namespace.planned_name)
 
-    def local(id_: str, value: Any) -> str:
-        return f"local.{TerraformLocal(scope, id_, value).friendly_unique_id}"
-
-    current = local("bundle-name", _name_bundle())
-    content = local("bundle-content", {FILE: read_bundle_base64(scope)})
-    listed = f"data.{resource_address(read('bundle-index-found', BUNDLE_INDEX))}.data"
-    found = read("bundles-found", "${each.key}")
-    found.add_override("for_each", f"${{setsubtract(try(keys({listed}), []), [{current}])}}")
-    earlier = f"data.{resource_address(found)}"
-    kept = f'[for name, found in {earlier} : name if can(found.binary_data["{FILE}"])]'
+    current = _name_bundle()
+    index = f"data.{resource_address(read('bundle-index-found', BUNDLE_INDEX))}"
+    earlier = read("bundles-found", "${each.key}")
+    earlier.add_override("for_each", f'${{setsubtract(try(keys({index}.binary_data), []), ["{current}"])}}')
+    content = f'found.binary_data["{FILE}"]'
+    kept = f"{{for name, found in data.{resource_address(earlier)} : name => {content} if can({content})}}"
+    own = TerraformLocal(scope, "bundle", {current: read_bundle_base64(scope)})
     bundles = add(
         "bundles",
         "config_map_v1",
         "${each.key}",
         immutable=True,
-        binary_data=f"${{sensitive(each.key == {current} ? {content} : {earlier}[each.key].binary_data)}}",
+        binary_data={FILE: "${sensitive(each.value)}"},
         # A configuration without bundles then deletes them last, and only if its rollout has succeeded.
         lifecycle={"create_before_destroy": True},
     )
-    bundles.add_override("for_each", f"${{setunion({kept}, [{current}])}}")
+    bundles.add_override("for_each", f"${{merge({kept}, local.{own.friendly_unique_id})}}")
     names = f'${{{{for name in keys({resource_address(bundles)}) : name => ""}}}}'
-    return add("bundle-index", "config_map_v1", BUNDLE_INDEX, data=names)
+    # The change review would report the keys of `data` as environment variables.
+    return add("bundle-index", "config_map_v1", BUNDLE_INDEX, binary_data=names)
 
 
 def describe_bundle_volume() -> dict[str, Any]:

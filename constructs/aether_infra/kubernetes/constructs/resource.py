@@ -31,6 +31,7 @@ METADATA: Final = TerraformProviderGeneratorMetadata(provider_name="kubernetes",
 MAPS: Final = frozenset(
     {
         "annotations",
+        "binary_data",
         "data",
         "data_wo",
         "labels",

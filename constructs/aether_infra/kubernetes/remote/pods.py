@@ -56,8 +56,11 @@ class _Cause:
     finished_at: str | None = None
 
     def describe(self) -> list[str]:
-        """The message of a terminated container is the end of its log, whose last line has the cause."""
-        return list(filter(None, [self.reason, self.message.strip().rpartition("\n")[2]]))
+        """The message of a terminated container is the end of its log, of which one line has the cause."""
+        lines = self.message.strip().split("\n")
+        # Another process of the container can log after the supervisor.
+        cause = next((line for line in lines if "the node cannot start: " in line), lines[-1])
+        return list(filter(None, [self.reason, cause]))
 
 
 @frozen

@@ -80,7 +80,7 @@ class KubernetesPreflight(Preflight[KubernetesConfig]):
     """Checks for an existing Kubernetes cluster. The permissions are the kinds of objects to create."""
 
     permissions: ClassVar = {
-        "always": "statefulsets secrets services networkpolicies priorityclasses",
+        "always": "statefulsets configmaps secrets services networkpolicies priorityclasses",
         "existing manager": "clusterroles clusterrolebindings",
     }
 

@@ -1,0 +1,17 @@
+"""The bundle's file, for a stack that a test writes from its JSON."""
+
+from __future__ import annotations
+
+import json
+import re
+from pathlib import Path
+from typing import Any
+
+from aether_infra.bundle.archive import pack_bundle
+
+
+def write_bundle(directory: Path, document: dict[str, Any]) -> None:
+    """Write the bundle where the stack in a directory reads it, as a synthesis does."""
+    for path in set(re.findall(r"assets/[\w./-]+/bundle\.tar", json.dumps(document))):
+        (directory / path).parent.mkdir(parents=True, exist_ok=True)
+        (directory / path).write_bytes(pack_bundle())
