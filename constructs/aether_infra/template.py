@@ -8,8 +8,6 @@ from typing import Any, Final
 
 START: Final = re.compile(r"\$\$?\{|%%?\{")
 QUOTED_LITERAL: Final = re.compile(r'(?:[^"\\$%]+|\\.)+', re.DOTALL)
-LONG_TEXT: Final = 10_000
-"""Characters. Terraform, cdktf and the review are slow to parse a longer literal, unless we take care."""
 ESCAPES: Final = {"\\": "\\\\", '"': '\\"', "\n": "\\n", "\r": "\\r", "\t": "\\t"}
 """The backslash comes first, so that it is not escaped again in the others."""
 CHARACTERS: Final = {"n": "\n", "r": "\r", "t": "\t"}
@@ -72,7 +70,7 @@ def unescape_literal(text: str) -> str:
 
 def quote(text: str) -> str:
     """Escape the literal part of a template for use between quotes."""
-    for character, escape in ESCAPES.items():  # `str.translate` is slow on a long script
+    for character, escape in ESCAPES.items():
         text = text.replace(character, escape)
     return _escape_as_unicode(r"[\x00-\x1f]", text)
 
@@ -82,13 +80,8 @@ def _escape_as_unicode(pattern: str, text: str) -> str:
 
 
 def quote_literal(text: str) -> str:
-    """Escape plain text for a quoted template, including a trailing `$` or `%` that a reference may follow.
-
-    In a long text, all of them are escaped. Terraform splits a string at each, and joins the parts in quadratic time
-    (`meldConsecutiveStringLiterals` in HCL). It parses a string of a JSON file again whenever it reads that argument.
-    """
-    pattern = "[$%]" if len(text) > LONG_TEXT else r"[$%](?![^{])"
-    return _escape_as_unicode(pattern, quote(text))
+    """Escape plain text for a quoted template, including a trailing `$` or `%` that a reference may follow."""
+    return _escape_as_unicode(r"[$%](?![^{])", quote(text))
 
 
 def unquote(text: str) -> str:

@@ -60,5 +60,5 @@ def show(value: Any) -> str:
 
 
 def remove_hashes(text: str) -> str:
-    """Remove the suffix that CDKTF adds to the name of a resource."""
-    return re.sub(r"_[0-9A-F]{8}\b", "", text)
+    """Remove the suffix that CDKTF adds to the name of a resource, and shorten a key that is a digest."""
+    return re.sub(r'_[0-9A-F]{8}\b|(?<=\["[0-9a-f]{8})[0-9a-f]{56}', "", text)

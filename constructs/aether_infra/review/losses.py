@@ -41,6 +41,7 @@ PROTECTION: Final = re.compile(
 """Arguments that prevent deletion while they are true."""
 DELETION: Final = ("force_delete", "force_destroy")
 """Arguments that prevent deletion while they are false."""
+BUNDLE_STORE: Final = re.compile(r"_bundle_[0-9A-F]{8}$")
 
 
 def review_plan(plan: Plan) -> Iterator[Finding]:
@@ -69,12 +70,17 @@ def _review_resources(plan: Plan) -> Iterator[Finding]:
         elif _releases_load_balancer(each):
             message = f"{each.address} releases its load balancer: you lose its address"
             yield destructive("address", message, each)
-        elif each.deletes and each.node_id not in retired:
+        elif each.deletes and each.node_id not in retired and not _stores_bundles(each):
             deleted.setdefault((each.type, each.creates), []).append(each)
         elif each.change.actions == ("update",) and each.node_id not in retiring:
             yield from _review_update(each)
     for changes in deleted.values():
         yield from _review_deletions(plan, changes)
+
+
+def _stores_bundles(change: ResourceChange) -> bool:
+    """Whether a bucket holds only bundles, which the stack uploads again wherever it needs them."""
+    return bool(BUNDLE_STORE.search(change.address) and change.change.before.get("force_destroy"))
 
 
 def _review_optional_part(change: ResourceChange) -> Iterator[Finding]:

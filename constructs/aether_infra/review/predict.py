@@ -234,8 +234,6 @@ class Prediction:
             return self._new_inputs[reference.text]
         if reference.address not in self.new.resources:  # The string only looks like a reference.
             return reference.text
-        if reference.names == ["for_each"]:  # It is not an argument, so the change lacks it.
-            return self._resolve_new(self.new.blocks[reference.address].get("for_each"))
         return _look_up_planned(reference, self._predict(reference.address))
 
     def _is_read_during_apply(self, reference: Reference) -> bool:

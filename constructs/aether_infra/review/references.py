@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from functools import lru_cache
 from typing import Any, Final, TypeAlias
 
 from attrs import frozen
 
 from aether_infra.review.plan import ONE_OF
-from aether_infra.template import LONG_TEXT
 
 REFERENCE: Final = re.compile(
     r"(?<![\w.-])(?P<address>(?:data\.)?[a-z][a-z0-9]*_\w+\.[A-Za-z_][\w-]*|local|var)"
@@ -21,8 +19,6 @@ HASHED_REFERENCE: Final = re.compile(rf"\$\{{sha256\(jsonencode\({REFERENCE.patt
 """A hash changes exactly when its value does, so the value stands for it."""
 WHOLE_DATA_SOURCE: Final = re.compile(r"(data\.[a-z0-9]+_\w+)\.[\w-]+(?![\w.-])")
 """A data source without an attribute, as with `count`. Its name, which a move changes, does not affect its result."""
-INSTANCE_KEY: Final = re.compile(r"(?<![\w.-])keys\((\w+\.[\w-]+)\)\[0]")
-"""The key of a resource's only instance. It changes exactly when `for_each` does, so that argument stands for it."""
 VARIABLE: Final = re.compile(r"(?<!\$)\$\{(?P<reference>var\.(?P<name>[\w-]+))}")
 CONDITION: Final = re.compile(r"\$\{(?:[\w.\[\]\"-]+ == [\w.\[\]\"-]+ \? [\w.\[\]\"-]+ : )+[\w.\[\]\"-]+\}")
 """A chain of conditional expressions that compare for equality."""
@@ -64,23 +60,8 @@ def _resolve_template(text: str, look_up: LookUp) -> Any:
     if CONDITION.fullmatch(text):
         return _choose(text[2:-1], lambda operand: resolve(f"${{{operand}}}", look_up))
     text = WHOLE_DATA_SOURCE.sub(r"\1", text)
-    text = INSTANCE_KEY.sub(r"\1.for_each", text)
     text = VARIABLE.sub(lambda match: _interpolate(match, look_up), text)
-    return _replace_references(text, look_up)
-
-
-def _replace_references(text: str, look_up: LookUp) -> str:
-    """Write each long local value only once. Those of a rollout gate would otherwise multiply to megabytes."""
-    long_values: list[str] = []
-    for match in reversed(_find_references(text)):
-        value = f"{look_up(_parse(match))}"
-        if match["address"] == "local" and len(value) > LONG_TEXT:
-            if value in long_values:
-                value = f"(long value {long_values.index(value)})"
-            else:
-                long_values.append(value)
-        text = f"{text[: match.start()]}{value}{text[match.end() :]}"
-    return text
+    return REFERENCE.sub(lambda match: f"{look_up(_parse(match))}", text)
 
 
 def _interpolate(match: re.Match[str], look_up: LookUp) -> str:
@@ -91,11 +72,6 @@ def _interpolate(match: re.Match[str], look_up: LookUp) -> str:
 
 def _parse(match: re.Match[str]) -> Reference:
     return Reference(match["address"], re.findall(r"[\w-]+", match["path"]), match[0])
-
-
-@lru_cache(maxsize=1024)  # Every node has the same long scripts, before and after a change.
-def _find_references(text: str) -> tuple[re.Match[str], ...]:
-    return tuple(REFERENCE.finditer(text))
 
 
 def _look_up_optional(match: re.Match[str], look_up: LookUp) -> str:

@@ -38,7 +38,8 @@ ACTIONS: Final[Mapping[tuple[str, ...], Action]] = {
 MAX_LISTED: Final = 5
 """More resources than this are only counted, if nothing but their tags changes."""
 WIDTH: Final = 110
-NODE_NUMBER: Final = re.compile(r"(?<=node-)\d+")
+NODE_NUMBER: Final = re.compile(r"(?<=node-)\d+|(?<=bundle_part-)\d+")
+"""The number of a core node, or of a part of the bundle."""
 
 
 @frozen(kw_only=True)
@@ -56,7 +57,8 @@ class _Entry:
 
     def format(self, addresses: Sequence[str]) -> list[str]:
         """The lines for the resources that share this entry."""
-        numbers = ",".join(number for each in addresses for number in NODE_NUMBER.findall(each)[:1])
+        found = (number for each in addresses for number in NODE_NUMBER.findall(each)[:1])
+        numbers = ",".join(sorted(found, key=int))
         label = self.pattern.replace("*", f"{{{numbers}}}", 1) if len(addresses) > 1 else addresses[0]
         heading = f"  {self.symbol:<3} {label}"
         line = f"{heading}: {', '.join(self.details)}".removesuffix(": ")

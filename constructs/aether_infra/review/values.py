@@ -22,6 +22,8 @@ from aether_infra.stored.review import PROGRAM_SECRETS
 MAX_BLOCK_EDITS: Final = 3
 SCRIPT: Final = re.compile(r"(?i)command|script$")
 USER_DATA: Final = re.compile(r"(?i)(?:user|custom).data")
+BUNDLE: Final = re.compile("AETHER_INFRA_BUNDLE_|aether-bundle$")
+"""The variables and the volume through which a node finds its bundle."""
 CHECKSUM: Final = re.compile("[0-9a-f]{64}")
 OWN_CONTAINERS: Final = ("aether", "node", "manager")
 SUMMARIZED_VARIABLES: Final = {"JAVA_OPTS": "JVM options", "NODE_SETTINGS": "settings", **ACCESS_VARIABLES}
@@ -84,8 +86,8 @@ class ValueDescriber:
         container = _find_container(path)
         prefix = _name_owner(change, container)
         secret = _find_secret(path)
-        if secret in PROGRAM_SECRETS:
-            return Edit("", outcome, "scripts")
+        if secret in PROGRAM_SECRETS or any(map(BUNDLE.match, path)):
+            return Edit("", outcome, "bundle")
         if secret:
             return Edit(prefix + SECRET + secret, outcome, "secrets")
         if variable := _find_variable(change, path):

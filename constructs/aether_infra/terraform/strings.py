@@ -34,7 +34,7 @@ from aether_infra.cluster.tokens import (
     as_reference,
     is_unknown_number,
 )
-from aether_infra.template import LONG_TEXT, jsonencode, quote_literal
+from aether_infra.template import jsonencode, quote_literal
 
 
 def interpolate(expression: str) -> str:
@@ -69,14 +69,8 @@ def encode_json(value: Any) -> str:
     """Encode a value, which may contain tokens of any type, exactly as Terraform's `jsonencode` does."""
     expression = to_expression(value)
     if TOKEN.search(expression):
-        return interpolate(f"jsonencode({_hide_long_text(expression)})")
+        return interpolate(f"jsonencode({expression})")
     return escape_template(jsonencode(value))
-
-
-def _hide_long_text(expression: str) -> str:
-    """Turn each long part into a token. cdktf takes quadratic time for the braces in a string that has tokens."""
-    parts = TOKEN.split(expression)
-    return "".join(Token.as_string(Token.as_any(each)) if len(each) > LONG_TEXT else each for each in parts)
 
 
 def encode_base64(text: str, *, gzip: bool = False) -> str:

@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 
 from aether_infra.export.hcl import Writer
-from aether_infra.template import LONG_TEXT
 from aether_infra.terraform.strings import encode_json
 
 NAME = 'a}b$ "quoted" ${'
@@ -25,7 +24,7 @@ TEXTS = {
     "token in a shell variable": "${HOST:-TOKEN}TOKEN} ${x} %{y}",
     "token after a dollar": "$TOKEN %TOKEN",
 }
-TEXTS["script"] = "#" * LONG_TEXT + "".join(TEXTS.values())
+TEXTS["script"] = "".join(TEXTS.values())
 TEXTS["cloud-config"] = "#cloud-config\n" + json.dumps({"files": [*TEXTS.values(), "printf '%s\\n' a\n"]})
 VALUE = {"z": [1, 1.5, True, None, {"of": "TOKEN"}], "TOKEN <&>": TEXTS, "a": {}}
 PROGRAM = """

@@ -28,7 +28,7 @@ def module() -> str:
     resources = document["resource"]
     checks = {name: each for name, each in resources["terraform_data"].items() if "variable-checks" in name}
     user_data = next(iter(resources["google_compute_instance_template"].values()))["metadata"]["user-data"]
-    kept = "environment|-lines"
+    kept = "environment"
     blocks = {
         "variable": document["variable"],
         "locals": {name: each for name, each in document["locals"].items() if re.search(kept, name)},

@@ -45,11 +45,7 @@ def plan(
     directory: Path, document: dict[str, Any], blocks: dict[str, Any], *options: str, **values: Any
 ) -> Any:
     """Plan some blocks of a stack. References to its other resources become the string `reference`."""
-    text = re.sub(
-        r"\blocal\.[\w-]+_fits-[\w-]+", "true", json.dumps(blocks)
-    )  # the condition of a `ScriptChoice`
-    text = re.sub(rf"{REFERENCE}|\blocal\.[\w-]+", r'\\"reference\\"', text)
-    text = text.replace(r"keys(\"reference\")", "keys({ reference = 1 })")  # it has `for_each`
+    text = re.sub(rf"{REFERENCE}|\blocal\.[\w-]+", r'\\"reference\\"', json.dumps(blocks))
     module = json.loads(text) | {"variable": document["variable"]}
     (directory / "main.tf.json").write_text(json.dumps(module), "utf-8")
     values = {name: values.get(name, each.get("default", {})) for name, each in document["variable"].items()}
