@@ -1,7 +1,8 @@
 """The services that the five clouds offer a VM, on the loopback interface of one guest.
 
 It runs in the guest's directory, with the VM's name and address as arguments. While the file `SERVICE.down` exists, a
-service responds with 503. A request that arrives while `SERVICE.hang` exists never gets a response.
+service responds with 503. A request that arrives while `SERVICE.hang` exists never gets a response. With
+`SERVICE.denied`, it responds with 403. With `store.damaged`, the bundle's store loses the end of each object.
 
 A request needs the header that the real service demands. Sources:
     https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/configuring-instance-metadata-service.html
@@ -9,10 +10,12 @@ A request needs the header that the real service demands. Sources:
     https://learn.microsoft.com/azure/virtual-machines/instance-metadata-service
     https://docs.oracle.com/iaas/Content/Compute/Tasks/gettingmetadata.htm
     https://docs.digitalocean.com/reference/api/metadata/
+    https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html
 """
 
 from __future__ import annotations
 
+import hmac
 import json
 import re
 import shutil
@@ -22,6 +25,7 @@ import sys
 import threading
 from base64 import b64decode, b64encode
 from concurrent.futures import ThreadPoolExecutor
+from email.message import Message
 from hashlib import sha256
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -31,7 +35,14 @@ from typing import Any
 HTTP_ADDRESS = "127.0.0.80"
 HTTPS_ADDRESS = "127.0.0.81"
 GRPC_ADDRESS = "127.0.0.82"
+GATEWAY_ADDRESS = "10.0.64.1"
+"""Where a container that has its own network reaches these services."""
+IP_FREEBIND = 15
 AWS_REGION = "us-west-2"
+BUCKET = "shop-bundle"
+S3_HOST = f"{BUCKET}.s3.{AWS_REGION}.amazonaws.com"
+SPACES_HOST = f"{BUCKET}.nyc3.digitaloceanspaces.com"
+TASK_CREDENTIALS = "/ecs/credentials"
 REGISTRY_SOCKET = "registry.sock"
 REGISTRIES = {
     "aws": f"123456789012.dkr.ecr.{AWS_REGION}.amazonaws.com",
@@ -46,16 +57,22 @@ HTTPS_HOSTS = {
     f"logs.{AWS_REGION}.amazonaws.com": HTTPS_ADDRESS,
     "secretmanager.googleapis.com": HTTPS_ADDRESS,
     "shop.vault.azure.net": HTTPS_ADDRESS,
+    "storage.googleapis.com": HTTPS_ADDRESS,
+    S3_HOST: HTTPS_ADDRESS,
+    SPACES_HOST: HTTPS_ADDRESS,
     "logging.googleapis.com": GRPC_ADDRESS,
 }
 SERVICES = {
     "registry": "^/v2/|Registry|/oauth2/exchange|/docker/token",
     "logs": "^Logs",
+    "store": "bundle",
     "secrets": "secret|SSM",
     "metadata": "",
 }
 """A pattern of each service's paths, or on AWS of its operations."""
 TOKEN = "guest-token"  # noqa: S105 - of this fake
+ROLE = {"AccessKeyId": "ASIAGUEST", "SecretAccessKey": "guest/secret+key", "Token": TOKEN}
+"""The credentials of an instance profile or a task role."""
 REQUIRED_HEADERS = {
     "/latest/meta-data/": ("X-aws-ec2-metadata-token", TOKEN),
     "/computeMetadata/": ("Metadata-Flavor", "Google"),
@@ -80,9 +97,11 @@ case "$OCI_CLI_AUTH $*" in
 "instance_principal secrets secret-bundle get --secret-id $5 --secret-version-name "*) path=secret/$5/$7 ;;
 "instance_principal secrets secret-bundle get --secret-id "*) path=secret/$5 ;;
 "instance_principal raw-request "*/docker/token*) path=docker/token ;;
+"instance_principal os object get --namespace $5 --bucket-name $7 --name $9 --version-id ${{11}} --file -")
+    path="n/$5/b/$7/o/$9?versionId=${{11}}" ;;
 *) exit 2 ;;
 esac
-exec curl -sSf -m 60 "http://{HTTP_ADDRESS}/oci/$path"
+exec curl -sSf -m 60 -H "Authorization: Bearer {TOKEN}" "http://{HTTP_ADDRESS}/oci/$path"
 """
 """A fake of Oracle's CLI, which Debian does not package."""
 
@@ -96,15 +115,56 @@ def encode(text: str) -> str:
     return b64encode(text.encode()).decode()
 
 
-def is_down(service: str, request: str) -> bool:
-    """Whether a request must fail. It does not return if the service hangs."""
+def find_outage(service: str, request: str) -> str:
+    """The kind of the service's outage, or an empty string. It does not return if the service hangs."""
     for outage in Path().glob(f"{service}.*"):
         with outage.open("r+") as file:
             file.write(f"{request}\n")
         if outage.suffix == ".hang":
             threading.Event().wait()
+        return outage.suffix.removeprefix(".")
+    return ""
+
+
+def is_signed_for_s3(target: str, headers: Message) -> bool:
+    """Whether a GET request with one query parameter has a valid Signature Version 4 of `ROLE`."""
+    time = headers.get("X-Amz-Date", "")
+    scope = f"{time[:8]}/{AWS_REGION}/s3/aws4_request"
+    found = re.fullmatch(
+        rf"AWS4-HMAC-SHA256 Credential={ROLE['AccessKeyId']}/{scope}, ?SignedHeaders=(\S+), ?Signature=(\w+)",
+        headers.get("Authorization", ""),
+    )
+    if not found or headers["X-Amz-Security-Token"] != ROLE["Token"]:
+        return False
+    names, signature = found.groups()
+    path, _, query = target.partition("?")
+    signed = [f"{name}:{headers[name]}" for name in names.split(";")]
+    request = "\n".join(["GET", path, query, *signed, "", names, headers.get("X-Amz-Content-SHA256", "")])
+    text = "\n".join(["AWS4-HMAC-SHA256", time, scope, sha256(request.encode()).hexdigest()])
+    key = f"AWS4{ROLE['SecretAccessKey']}".encode()
+    for part in (*scope.split("/"), text):
+        key = hmac.digest(key, part.encode(), "sha256")
+    return key.hex() == signature
+
+
+def may_read_store(target: str, headers: Message) -> bool:
+    """Whether a request has the credential that its store demands. The object in Spaces is public."""
+    if headers["Host"] == SPACES_HOST:
         return True
-    return False
+    if headers["Host"] in {"storage.googleapis.com", "shop.vault.azure.net"} or target.startswith("/oci/"):
+        return headers["Authorization"] == f"Bearer {TOKEN}"
+    return is_signed_for_s3(target, headers)
+
+
+def read_object(host: str, target: str, *, is_damaged: bool) -> Any:
+    """The response with one of the guest's `Seed.objects`."""
+    if host.startswith(f"{BUCKET}."):
+        target = f"/{BUCKET}{target}"
+    objects = json.loads(Path("objects").read_text("utf-8"))
+    if (encoded := objects.get(target.partition("?api-version=")[0])) is None:
+        return None
+    content = b64decode(encoded)[: -1024 if is_damaged else None]
+    return {"value": content.decode()} if target.startswith("/secrets/") else content
 
 
 def append_log(content: bytes) -> None:
@@ -145,15 +205,12 @@ def read_path(path: str) -> Any:
     name, address = sys.argv[1:]
     secret = read_secret(path, "".join(f"{variable}={key}\n" for variable, key in KEYS.items()))
     token = {"access_token": TOKEN, "token_type": "Bearer", "expires_in": 3600}
-    role = dict.fromkeys(("AccessKeyId", "SecretAccessKey", "Token"), TOKEN)
+    role = {**ROLE, "Expiration": "2099-01-01T00:00:00Z"}
     responses = {
         "/latest/api/token": TOKEN,
         "/latest/meta-data/iam/security-credentials/": "node",
-        "/latest/meta-data/iam/security-credentials/node": {
-            **role,
-            "Code": "Success",
-            "Expiration": "2099-01-01T00:00:00Z",
-        },
+        "/latest/meta-data/iam/security-credentials/node": {**role, "Code": "Success"},
+        TASK_CREDENTIALS: role,
         "/latest/meta-data/instance-id": "i-0123456789abcdef0",
         "/latest/meta-data/tags/instance/aether-node-id": name.partition("-")[2] if "node" in name else None,
         "/computeMetadata/v1/instance/name": name,
@@ -167,11 +224,9 @@ def read_path(path: str) -> Any:
             "Events": [{"EventType": "Terminate", "Resources": [name]}] if Path("scale-in").exists() else []
         },
         "/oauth2/exchange": {"refresh_token": TOKEN},
-        "/secrets/.*(machine|supervisor).*": {"value": read_document(path)},
         "/secrets/.+": {"value": secret},
         "/opc/v2/instance/displayName": name,
         "/oci/docker/token": TOKEN,
-        "/(oci/secret|computeMetadata/v1/instance/attributes)/.*(machine|supervisor).*": read_document(path),
         "/oci/secret/.+": encode(secret),
         "/metadata/v1/id": address.rpartition(".")[2],
         "/metadata/v1/interfaces/private/0/ipv4/address": address,
@@ -187,10 +242,13 @@ class Handler(BaseHTTPRequestHandler):
         request = target or self.path
         service = next(name for name, pattern in SERVICES.items() if re.search(pattern, request))
         required = [header for prefix, header in REQUIRED_HEADERS.items() if self.path.startswith(prefix)]
-        if is_down(service, request):
+        outage = find_outage(service, request)
+        if outage == "down":
             self.respond({}, 503)
-        elif any(self.headers[name] != value for name, value in required):
+        elif outage == "denied" or any(self.headers[name] != value for name, value in required):
             self.respond({}, 403)
+        elif service == "store":
+            self.serve_object(is_damaged=outage == "damaged")
         elif self.path.startswith("/v2/"):
             self.forward_to_registry(body)
         elif target:
@@ -199,6 +257,12 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(read_path(self.path.partition("?")[0]))
 
     do_GET = do_HEAD = do_PATCH = do_POST = do_PUT = serve  # noqa: N815
+
+    def serve_object(self, *, is_damaged: bool) -> None:
+        if may_read_store(self.path, self.headers):
+            self.respond(read_object(self.headers["Host"], self.path, is_damaged=is_damaged))
+        else:
+            self.respond("<Error><Code>AccessDenied</Code></Error>", 403)
 
     def read_body(self) -> bytes:
         chunks = [self.rfile.read(int(self.headers.get("Content-Length", 0)))]
@@ -226,7 +290,8 @@ class Handler(BaseHTTPRequestHandler):
             shutil.copyfileobj(response, self.wfile)
 
     def respond(self, content: Any, status: int = 200) -> None:
-        body = (content if isinstance(content, str) else json.dumps(content, indent=2)).encode()
+        text = content if isinstance(content, (str, bytes)) else json.dumps(content, indent=2)
+        body = text.encode() if isinstance(text, str) else text
         headers = {"Content-Length": str(len(body)), "X-aws-ec2-metadata-token-ttl-seconds": "300"}
         self.send_head(404 if content is None else status, headers)
         self.wfile.write(body)
@@ -238,12 +303,18 @@ class Handler(BaseHTTPRequestHandler):
         self.end_headers()
 
 
+class Server(ThreadingHTTPServer):
+    def server_bind(self) -> None:
+        self.socket.setsockopt(socket.IPPROTO_IP, IP_FREEBIND, 1)  # Docker adds the gateway's address later
+        super().server_bind()
+
+
 def start_cloud_logging(certificate: Path, key: Path) -> Any:
     """Serve the one method that Docker's `gcplogs` driver calls. Its messages are readable without decoding them."""
     import grpc
 
     def write_entries(request: bytes, context: grpc.ServicerContext) -> bytes:
-        if is_down("logs", "WriteLogEntries"):
+        if find_outage("logs", "WriteLogEntries"):
             context.abort(grpc.StatusCode.UNAVAILABLE, "outage")
         append_log(request)
         return b""
@@ -262,9 +333,11 @@ def main() -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
     socket.getfqdn = str  # a server looks up its own name, and the guest has no DNS
-    secure = ThreadingHTTPServer((HTTPS_ADDRESS, 443), Handler)
-    secure.socket = context.wrap_socket(secure.socket, server_side=True, do_handshake_on_connect=False)
-    for server in (secure, ThreadingHTTPServer((HTTP_ADDRESS, 80), Handler)):
+    secure = [Server((address, 443), Handler) for address in (HTTPS_ADDRESS, GATEWAY_ADDRESS)]
+    for server in secure:
+        server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+    plain = [Server((address, 80), Handler) for address in (HTTP_ADDRESS, GATEWAY_ADDRESS)]
+    for server in (*secure, *plain):
         threading.Thread(target=server.serve_forever).start()
     logging = start_cloud_logging(certificate, key)
     for name in ("cloud.log", "tags", "listening"):

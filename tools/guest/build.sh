@@ -2,7 +2,8 @@
 # build.sh DIRECTORY: build the file systems of the boot tests from Debian's packages. It needs root.
 #
 #   DIRECTORY/vm          a VM image. What user data installs is in its own package repository, so it needs no network
-#   DIRECTORY/container   the base of container images: the shell, awk and wget of Aether's image, BusyBox and Python
+#   DIRECTORY/container   the base of container images: the shell, awk, openssl and wget of Aether's image, BusyBox
+#                         and Python
 set -euo pipefail
 
 directory=$1
@@ -27,7 +28,7 @@ bootstrap() { # name, options
 
 rm -rf "$directory"/{vm,container,installed}
 mkdir -p "$directory"
-bootstrap container --variant=extract --include=base-files,busybox,coreutils,dash,libstdc++6,mawk,python3,wget &
+bootstrap container --variant=extract --include=base-files,busybox,coreutils,dash,libstdc++6,mawk,openssl,python3,wget &
 CONFIGURE=$(dirname "$0")/configure.sh bootstrap vm --variant=apt --include="$installed,apt-utils" \
     --customize-hook='chroot "$1" bash -euc "$(cat "$CONFIGURE")"'
 wait $!

@@ -19,7 +19,6 @@ from guests.node_image import NODE_JAR, push_node_image
 from guests.nodes import GRACEFUL_STOP, SECTIONS
 from guests.seeds import CLUSTER, VmStack
 from servers import TIMEOUT_SECONDS, wait_for
-from synthesis import synthesized_stacks
 from vm_services import KEYS, REGISTRIES
 
 from aether_infra.cli.bundled import DEMO, DEMO_APPLICATION
@@ -47,7 +46,7 @@ def synthesize(
     config = CONFIG.format(cloud=cloud, image=image, registry=registry) + section
     if limit:
         config = config.replace("[cloud]\n", f"[cloud]\nmax_concurrent_requests = {limit}\n")
-    return VmStack(cloud, synthesized_stacks(config)[cloud])
+    return VmStack.synthesize(cloud, config)
 
 
 @cache

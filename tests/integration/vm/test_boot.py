@@ -5,12 +5,12 @@ A first boot is expensive, so each test takes one guest through several steps. T
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from aether_infra.cluster.compat_frozen_scripts import frozen_supervisor
 from attrs import frozen
 from guests.guest import NEEDS_GUESTS, Guest
 from guests.network import Network, run_network
@@ -23,15 +23,14 @@ from guests.nodes import (
     SECRET_REFERENCES,
     SECTIONS,
     VmNode,
-    describe_vms,
     synthesize_vms,
 )
-from guests.seeds import VmStack
 from servers import wait_for
-from synthesis import synthesized_stacks
 from vm_services import SECRETS
 
-from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.bundle.archive import digest_bundle
+from aether_infra.cluster.machine import BUNDLE_DIRECTORY
+from aether_infra.cluster.node_settings import BUNDLE_PATH
 
 pytestmark = [pytest.mark.emulated, pytest.mark.real, NEEDS_GUESTS, pytest.mark.timeout(3600)]
 
@@ -60,21 +59,22 @@ def first_boot(vm: Vm) -> None:
     assert "UP" in vm.node.engine(f"exec aether wget -qO- http://{own_host}:8080/health/live")
     assert "UP" in vm.network.run("curl", "-sSf", f"http://{vm.guest.seed.address}:8080/health/live")
     assert vm.node.engine("exec aether id -u") == "1000"
+    assert vm.node.engine(f"exec aether sha256sum {BUNDLE_PATH}").startswith(digest_bundle())
+    assert vm.node.engine(f"exec aether grep ' {BUNDLE_PATH} ' /proc/mounts").split()[3].startswith("ro,")
     if vm.cloud == "gcp":
         vm.guest.wait_until("systemctl is-active aether-health")
         assert "UP" in vm.network.run("curl", "-sSf", f"http://{vm.guest.seed.address}:1000/health/live")
 
 
 def reboot(vm: Vm) -> None:
-    """The node drains and stops, and returns with its data and its keys although the registry is down."""
+    """The node drains and stops, and returns with its data and its keys without the registry and the store."""
     environment = vm.node.read_environment()
     stops = vm.node.count_graceful_stops()
     vm.node.engine("exec aether touch /data/kept")
     start = time.monotonic()
     vm.guest.shut_down()
     assert time.monotonic() - start >= DRAIN_SECONDS
-    (vm.guest.directory / "documents").write_text("{}")  # a later deployment may have replaced them
-    with vm.guest.outage("registry", "down"):
+    with vm.guest.outage("registry", "down"), vm.guest.outage("store", "down"):
         vm.guest.boot()
         vm.node.wait_until_joined()
     assert vm.node.count_graceful_stops() == stops + 1
@@ -84,10 +84,43 @@ def reboot(vm: Vm) -> None:
     assert vm.node.read_environment() == environment
 
 
+def render_update(vm: Vm, revision: int, settings: str = "") -> str:
+    """The script of an update that does not wait for the other core nodes, which do not exist."""
+    script = synthesize_vms(vm.cloud, revision, settings).seed("node-1").update_script
+    return f"export ALLOW_DESTRUCTIVE=true\n{script}"
+
+
+def update_without_bundle(vm: Vm) -> None:
+    """A denied download and a damaged bundle each fail an update, and the old node serves with its old files."""
+    script = render_update(vm, 2).replace("DOWNLOAD_SECONDS = 120", "DOWNLOAD_SECONDS = 0")
+    state = f"{HAS_JOINED}; docker ps --quiet; sha256sum /etc/aether/* /etc/systemd/system/aether.service"
+    before = vm.guest.run(state)
+    vm.guest.run(f"rm {BUNDLE_DIRECTORY}/*")  # like a VM whose bundle is that of another release
+    # Azure's script already fails when it decompresses the bundle.
+    damage = "cannot download its bundle" if vm.cloud == "azure" else "its bundle is missing or damaged"
+    for kind, cause in {"denied": "403.*cannot download its bundle", "damaged": damage}.items():
+        with vm.guest.outage("store", kind):
+            failed = vm.guest.attempt(script)
+        assert failed.returncode
+        assert re.search(f"(?s)The node was not restarted.*{cause}", failed.stderr), failed.stderr
+        assert "aether-infra: the node cannot start: " in failed.stderr
+        assert vm.guest.run(f"{state}; ls {BUNDLE_DIRECTORY}") == before
+        assert "UP" in vm.network.run("curl", "-sSf", f"http://{vm.guest.seed.address}:8080/health/live")
+
+
+def update_to_broken_node(vm: Vm) -> None:
+    """The update quotes the node long before its own deadline, and a revert brings the node back."""
+    failed = vm.guest.attempt(render_update(vm, 1, 'command = ["false"]'))
+    assert failed.returncode
+    assert failed.stderr.startswith("aether-infra: the node cannot start: "), failed.stderr
+    vm.guest.run(render_update(vm, 1))
+    vm.guest.run(HAS_JOINED)
+
+
 def update(vm: Vm) -> None:
     """A retry finishes an update that failed after it wrote the files, and a further one restarts nothing."""
     push_node_image(vm.network, "aether/node:2")
-    script = "export ALLOW_DESTRUCTIVE=true\n" + synthesize_vms(vm.cloud, 2).seed("node-1").update_script
+    script = render_update(vm, 2)
     settings = "/run/systemd/system/aether.service.d"
     vm.guest.run(f"mkdir {settings}; printf '[Unit]\\nRefuseManualStop=yes' >{settings}/fail.conf")
     assert "Operation refused" in vm.guest.attempt(script).stderr
@@ -190,8 +223,8 @@ def outages(*services: str) -> list[Outage]:
 
 
 STEPS = {
-    "aws": [reboot, Outage("logs", "hang")],
-    "azure": [reboot, update],
+    "aws": [reboot, update_without_bundle, Outage("logs", "hang"), update_to_broken_node],
+    "azure": [reboot, update_without_bundle, update],
     "digitalocean": [reboot, restart_engine, interrupt_installation, maintain_host],
     "gcp": [reboot, Outage("metadata", "hang"), fail_to_start],
     "oracle": [reboot, Outage("secrets", "down")],
@@ -205,12 +238,10 @@ WEEKLY_STEPS = {
 }
 
 
-def run_steps(
-    cloud: str, steps: list[Callable[[Vm], None]], directory: Path, *, padding_bytes: int = 0
-) -> None:
+def run_steps(cloud: str, steps: list[Callable[[Vm], None]], directory: Path) -> None:
     with run_network(directory) as network:
         push_node_image(network)
-        node = VmNode.launch(network, synthesize_vms(cloud, padding_bytes=padding_bytes).seed("node-1"))
+        node = VmNode.launch(network, synthesize_vms(cloud).seed("node-1"))
         for step in (first_boot, *steps):
             print(time.strftime("%X"), cloud, getattr(step, "__name__", step), flush=True)  # noqa: T201 - for failures
             step(Vm(cloud, network, node.guest, node))
@@ -219,16 +250,6 @@ def run_steps(
 @pytest.mark.parametrize("cloud", SECTIONS)
 def test_a_vm_starts_its_node_and_keeps_it_running(cloud: str, tmp_path: Path) -> None:
     run_steps(cloud, STEPS[cloud], tmp_path)
-
-
-@pytest.mark.weekly
-def test_a_droplet_with_large_settings_runs_the_frozen_scripts(tmp_path: Path) -> None:
-    def read_supervisor(vm: Vm) -> None:
-        assert frozen_supervisor(AetherCluster(name="shop"), "core", "0.10.0").strip() in vm.node.engine(
-            "exec aether cat /proc/1/cmdline"
-        )
-
-    run_steps("digitalocean", [read_supervisor, interrupt_cloud_init], tmp_path, padding_bytes=20_000)
 
 
 @pytest.mark.weekly
@@ -251,8 +272,7 @@ def test_a_worker_on_ec2_installs_itself_once_it_can_read_its_document(tmp_path:
 
 @pytest.mark.weekly
 def test_a_standalone_worker_on_azure_lives_without_core_nodes_until_a_scale_in(tmp_path: Path) -> None:
-    text = describe_vms("azure").replace("[cloud]\n", '[cloud]\nworker_mode = "standalone"\n')
-    seed = VmStack("azure", synthesized_stacks(text)["azure"]).seed("worker")
+    seed = synthesize_vms("azure", settings='worker_mode = "standalone"').seed("worker")
     with run_network(tmp_path) as network:
         push_node_image(network)
         node = VmNode.launch(network, seed)

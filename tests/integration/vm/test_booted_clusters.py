@@ -8,6 +8,7 @@ import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from itertools import product
 from pathlib import Path
 
 import pytest
@@ -18,6 +19,8 @@ from guests.network import Network, run_network
 from guests.node_image import NODE_JAR, push_node_image
 from guests.nodes import SECTIONS, VmNode, describe_vms, synthesize_vms
 from guests.seeds import CLUSTER, SUBNET
+from web_requests import ROLES
+from web_slices import JARS
 
 from configs import ROOT
 
@@ -158,3 +161,34 @@ def test_a_cluster_keeps_its_application_and_its_keys(cluster: Cluster) -> None:
     for step in (deploy_demo, reboot_all, *CHANGES.get(cluster.cloud, ())):
         print(time.strftime("%X"), cluster.cloud, step.__name__, flush=True)  # noqa: T201 - for failures
         step(cluster)
+
+
+@pytest.mark.parametrize("cluster", ["digitalocean"], indirect=True)
+def test_the_client_key_cannot_call_the_routes_of_an_admin(cluster: Cluster) -> None:
+    """Without the repairs, Aether lets the client key call an admin's route that shares its prefix with others."""
+    slices = ("shop-items", "shop-users")
+    blueprint = cluster.network.directory / "blueprint.toml"
+    entries = [f'[[slices]]\nartifact = "com.example:{name}:1.0.0"\ninstances = 3\n' for name in slices]
+    blueprint.write_text("".join(['id = "com.example:shop:1.0.0"\n', *entries]), "utf-8")
+    jars = [JARS / f"{name}-1.0.0.jar" for name in slices]
+    cluster.wait_until("curl -sSf -m 5 localhost:8071/member")
+    url = f"http://{cluster.nodes[0].guest.seed.address}:8080"
+    cluster.run_cli("app", "deploy", *jars, blueprint, AETHER_URL=url, AETHER_API_KEY=cluster.read_key())
+
+    header = f"X-API-Key: {cluster.nodes[0].read_environment()['AETHER_CLIENT_KEY']}"
+    for path in ("/users/me", "/items/7/reviews"):
+        cluster.wait_until(f"curl -sSf -m 5 -H '{header}' localhost:8070{path}")
+    rows = [
+        row for row in ROLES if (row.caller, row.status) == ("client", 403) and "vault" not in row.request
+    ]
+    assert {"GET /users/salaries", "POST /items/purge"} <= {row.request for row in rows}
+    for node, row in product(cluster.nodes, rows):
+        method, path = row.request.split()
+        options = (
+            ["--head"] if method == "HEAD" else ["-X", method, *(["--json", row.body] if row.body else [])]
+        )
+        url = f"http://{node.guest.seed.address}:8070{path}"
+        response = cluster.network.run(
+            "curl", "-sS", "-m", "60", "-w", " %{http_code}", "-H", header, *options, url
+        )
+        assert response.endswith(" 403"), (node.guest.seed.name, row, response)

@@ -12,17 +12,22 @@ import shlex
 from collections.abc import Iterator
 from typing import Any
 
-from aether_infra.cluster.repairs import ARCHIVES
-from vm_services import KEYS
+from vm_services import GATEWAY_ADDRESS, KEYS, S3_HOST, TASK_CREDENTIALS
 
 from guests.guest import Guest
 from guests.seeds import CLUSTER, VmStack, localize
 
-SUBNET = "10.0.64"
+SUBNET = GATEWAY_ADDRESS.removesuffix(".1")
 ADDRESSES = {
     name: f"{SUBNET}.{number}" for number, name in enumerate(("node-1", "node-2", "node-3", "manager"), 10)
 }
-SECRETS = {**KEYS, **{each.variable: each.encode() for each in ARCHIVES}}
+CERTIFICATES = "/etc/ssl/certs/ca-certificates.crt"
+BUNDLE_OPTIONS = (
+    f"--env=AWS_CONTAINER_CREDENTIALS_RELATIVE_URI={TASK_CREDENTIALS}",
+    f"--add-host={S3_HOST}:{GATEWAY_ADDRESS}",
+    f"--volume={CERTIFICATES}:{CERTIFICATES}:ro",
+)
+"""They give a node its task role, and make it reach and trust the fake of S3."""
 ITEMS = {
     "environment": "--env={name}={value}",
     "mountPoints": "--volume=/efs/{sourceVolume}:{containerPath}",
@@ -43,6 +48,7 @@ class Task:
         self.address = ADDRESSES[name]
         self.definition = stack.find("aws_ecs_task_definition", name)
         [self.container] = json.loads(stack.evaluate(self.definition["container_definitions"]))
+        guest.store(stack.list_objects())
         guest.run(f"docker network inspect vpc || docker network create --subnet {SUBNET}.0/24 vpc")
         for volume in self.definition.get("volume", ()):
             root = stack.find("aws_efs_access_point", volume["name"])["root_directory"]["creation_info"]
@@ -53,10 +59,12 @@ class Task:
         container = self.container
         options = [f"--name={self.name}", "--network=vpc", f"--ip={self.address}", *self._limit_size()]
         options += [f"--add-host={name}.{CLUSTER}.internal:{address}" for name, address in ADDRESSES.items()]
+        if self.name != "manager":
+            options += BUNDLE_OPTIONS
         for field in sorted(container.keys() - WITHOUT_OPTION):
             options += _translate(field, container[field])
         command = ["docker", "run", "--detach", *options, container["image"], *container.get("command", ())]
-        self.guest.run(localize(shlex.join(command)))
+        self.guest.run(localize(shlex.join(command)).replace("169.254.170.2", GATEWAY_ADDRESS))
 
     def _limit_size(self) -> list[str]:
         """On a host with cgroup v1, a guest has no controllers. `read_anonymous_mib` still measures the memory."""
@@ -108,6 +116,6 @@ def _translate(field: str, value: Any) -> Iterator[str]:
             for name, setting in value["options"].items():
                 yield f"--log-opt={name.removesuffix('-prefix')}={setting}"  # ECS names the stream
         case _, list() if field in ITEMS:
-            yield from (ITEMS[field].format(**each, secret=SECRETS.get(each.get("name"))) for each in value)
+            yield from (ITEMS[field].format(**each, secret=KEYS.get(each.get("name"))) for each in value)
         case _:
             raise AssertionError(f"{field} has no translation")

@@ -88,8 +88,13 @@ class Guest:
         (disk / "usr/bin/oci").chmod(0o755)
         (disk / "usr/bin/sh").symlink_to(seed.shell)
         (self.directory / "documents").write_text(json.dumps(seed.documents), "utf-8")
+        self.store(seed.objects)
         with (self.directory / "data.img").open("wb") as data:
             data.truncate(2**30)
+
+    def store(self, objects: Mapping[str, str]) -> None:
+        """Replace the contents of the bundle's store: see `Seed.objects`."""
+        (self.directory / "objects").write_text(json.dumps(objects), "utf-8")
 
     def wait_for_hardware(self) -> None:
         """Wait until the guest has its own namespaces, and its cloud's services listen in them."""
@@ -168,7 +173,7 @@ class Guest:
 
     @contextmanager
     def outage(self, service: str, kind: str) -> Iterator[Path]:
-        """Make one of `vm_services.SERVICES` be `down`, or `hang`. Yield a file that names the last failed request."""
+        """Give one of `vm_services.SERVICES` an outage, such as `down`. Yield a file that names its last request."""
         requests = self.directory / f"{service}.{kind}"
         requests.touch()
         try:

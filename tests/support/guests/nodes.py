@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 import json
-from base64 import b64decode, b64encode
-from random import Random
-from textwrap import wrap
+from base64 import b64decode
 
 from attrs import frozen
-from synthesis import synthesized_stacks
 from vm_services import AWS_REGION, REGISTRIES, SECRETS
 
 from guests.guest import Guest
@@ -34,8 +31,6 @@ ENVIRONMENT = {
     "DOCKER_HOST": "unix:///nowhere",
     "https_proxy": "http://127.0.0.1:9",
 }
-PADDING_BYTES = {"aws": 12_000, "azure": 20_000, "gcp": 160_000}
-"""With variables this large, the programs are not in the cloud-config. On Oracle Cloud they never are."""
 GRACEFUL_STOP = "Shutdown requested"
 """Aether logs this after SIGTERM, which the supervisor sends after the drain."""
 HAS_JOINED = 'set -- /proc/*/root/tmp/joined; test -e "$1"'
@@ -44,12 +39,16 @@ DRAIN_SECONDS = 12
 """Follows from the health checks in `describe_vms`."""
 
 
-def describe_vms(cloud: str, revision: int = 1, *, padding_bytes: int = 0) -> str:
-    """Configure a cluster whose image has the tag `revision`, which is also in the nodes' variable `REVISION`."""
+def describe_vms(cloud: str, revision: int = 1, settings: str = "") -> str:
+    """Configure a cluster whose image has the tag `revision`, which is also in the nodes' variable `REVISION`.
+
+    `settings` are further keys of `[cloud]`.
+    """
     lines = [
         f'cluster.name = "{CLUSTER}"',
         'node.heap = "512m"',
         "[cloud]",
+        settings,
         f'image = "{REGISTRIES[cloud]}/aether/node:{revision}"',
         "health = { interval_seconds = 5, timeout_seconds = 2 }",
         f'environment.REVISION = "{revision}"',
@@ -57,16 +56,12 @@ def describe_vms(cloud: str, revision: int = 1, *, padding_bytes: int = 0) -> st
     ]
     if reference := SECRET_REFERENCES.get(cloud):
         lines += [f'secrets.{name} = "{reference.format(name.lower())}"' for name in SECRETS]
-    padding = b64encode(Random(0).randbytes(padding_bytes or PADDING_BYTES.get(cloud, 0))).decode()  # noqa: S311 - test data
-    lines += [f'environment.PADDING_{number} = "{each}"' for number, each in enumerate(wrap(padding, 960))]
     lines += [f"[cloud.{cloud}]", SECTIONS[cloud]]
     return "\n".join(lines)
 
 
-def synthesize_vms(cloud: str, revision: int = 1, *, padding_bytes: int = 0) -> VmStack:
-    return VmStack(
-        cloud, synthesized_stacks(describe_vms(cloud, revision, padding_bytes=padding_bytes))[cloud]
-    )
+def synthesize_vms(cloud: str, revision: int = 1, settings: str = "") -> VmStack:
+    return VmStack.synthesize(cloud, describe_vms(cloud, revision, settings))
 
 
 @frozen
