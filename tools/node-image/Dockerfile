@@ -17,7 +17,8 @@ ARG JDBC_VERSION
 RUN sh /patch/add-jdbc-driver.sh /patch/aether-node.jar
 
 FROM eclipse-temurin:25-noble
-RUN apt-get update && apt-get install --yes --no-install-recommends haproxy wget && rm -rf /var/lib/apt/lists/* \
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates haproxy openssl wget \
+    && rm -rf /var/lib/apt/lists/* \
     && install --directory --owner 1000 --group 1000 /data
 COPY --from=patch /patch/aether-node.jar /app/aether-node.jar
 COPY --chown=1000:1000 haproxy.cfg /app/
