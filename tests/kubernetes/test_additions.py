@@ -16,6 +16,7 @@ from aether_infra.kubernetes.constructs.blocks import merge_blocks
 from aether_infra.kubernetes.constructs.manager import Manager
 from aether_infra.kubernetes.constructs.placement import ZONE, Placement
 from aether_infra.kubernetes.names import NODE_CONTAINER
+from aether_infra.review.stack import Stack
 
 PREFERRED = "preferred_during_scheduling_ignored_during_execution"
 REQUIRED = "required_during_scheduling_ignored_during_execution"
@@ -237,6 +238,10 @@ def test_an_empty_security_context_keeps_what_a_pod_needs_to_start(empty: Any) -
     assert node.keys() - writable.keys() == {"read_only_root_filesystem"}
     assert same == node
     assert "pass run_as_user=None" in list_warnings(workload)
+
+
+def test_the_dependencies_of_a_cluster_keep_their_order_of_replacement() -> None:
+    assert not Stack(synthesize(create())).created_before_deletion
 
 
 def edit_mounts(mounts: Any) -> dict[str, Any]:

@@ -66,38 +66,40 @@ def wait_for_pods(core: client.CoreV1Api, *, have_bundle: bool) -> None:
     wait_until(lambda: list(map(describe, core.list_namespaced_pod(NAMESPACE).items)) == expected)
 
 
+def apply(kubeconfig: Path, *, is_old: bool = False, is_broken: bool = False) -> None:
+    config = f"""
+        [cloud]
+        image = "example.com/node:1.0.0-alpha"
+        protect = false
+        worker_mode = "standalone"
+        kubernetes = {{ kubeconfig = "{kubeconfig}", namespace = "{NAMESPACE}", max_nodes = 4 }}
+        {BROKEN if is_broken else ""}
+    """
+    Path("aether.toml").write_text(config, "utf-8")
+    if is_old:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("PYTHONPATH", str(Path("constructs").resolve()))
+            run_cli("synth")
+    else:
+        assert run(["synth"]) == 0
+    type_ = "kubernetes_stateful_set_v1"
+    (name,) = json.loads((STACK / "cdk.tf.json").read_bytes())["resource"][type_]
+    timeouts = {"timeouts": {"update": "5s" if is_broken else "10m"}}
+    (STACK / "override.tf.json").write_text(json.dumps({"resource": {type_: {name: timeouts}}}), "utf-8")
+    terraform(STACK, "init", "-input=false", f"-plugin-dir={os.environ['TF_PLUGIN_MIRROR']}")
+    terraform(STACK, "apply", "-input=false", "-auto-approve")
+
+
+def fail_update(kubeconfig: Path, *, is_old: bool = False) -> None:
+    with pytest.raises(AssertionError, match=r"not finished rolling out|deadline"):
+        apply(kubeconfig, is_old=is_old, is_broken=True)
+
+
 def test_no_revision_loses_its_bundle(kubeconfig: Path, core: client.CoreV1Api, tmp_path: Path) -> None:
     if not has_release(RELEASE):
         pytest.skip(NO_HISTORY)
     extract_release(RELEASE, tmp_path, "constructs")
     core.create_namespace({"metadata": {"name": NAMESPACE}})  # It survives, so it shows what is left behind.
-
-    def apply(*, is_old: bool = False, is_broken: bool = False) -> None:
-        config = f"""
-            [cloud]
-            image = "example.com/node:1.0.0-alpha"
-            protect = false
-            worker_mode = "standalone"
-            kubernetes = {{ kubeconfig = "{kubeconfig}", namespace = "{NAMESPACE}", max_nodes = 4 }}
-            {BROKEN if is_broken else ""}
-        """
-        Path("aether.toml").write_text(config, "utf-8")
-        if is_old:
-            with pytest.MonkeyPatch.context() as patch:
-                patch.setenv("PYTHONPATH", str(tmp_path / "constructs"))
-                run_cli("synth")
-        else:
-            assert run(["synth"]) == 0
-        type_ = "kubernetes_stateful_set_v1"
-        (name,) = json.loads((STACK / "cdk.tf.json").read_bytes())["resource"][type_]
-        timeouts = {"timeouts": {"update": "5s" if is_broken else "10m"}}
-        (STACK / "override.tf.json").write_text(json.dumps({"resource": {type_: {name: timeouts}}}), "utf-8")
-        terraform(STACK, "init", "-input=false", f"-plugin-dir={os.environ['TF_PLUGIN_MIRROR']}")
-        terraform(STACK, "apply", "-input=false", "-auto-approve")
-
-    def fail_update(*, is_old: bool = False) -> None:
-        with pytest.raises(AssertionError, match=r"not finished rolling out|deadline"):
-            apply(is_old=is_old, is_broken=True)
 
     needed: dict[str, str] = {}
 
@@ -107,21 +109,21 @@ def test_no_revision_loses_its_bundle(kubeconfig: Path, core: client.CoreV1Api, 
         assert read_bundles(core) == needed
         return len(needed)
 
-    apply(is_old=True)
+    apply(kubeconfig, is_old=True)
     wait_for_pods(core, have_bundle=False)
-    apply()
+    apply(kubeconfig)
     wait_for_pods(core, have_bundle=True)
     assert count_bundles() == 1
     (first,) = read_bundles(core)
 
     with change_bundle("# An update."):
-        apply()
+        apply(kubeconfig)
     assert count_bundles() == 2
     with change_bundle("# A broken update."):
-        fail_update()
+        fail_update(kubeconfig)
     assert count_bundles() == 3
     with change_bundle("# An update."):
-        apply()
+        apply(kubeconfig)
     assert count_bundles() == 3
 
     # The manual lets an operator delete an old bundle. Terraform must not recreate it with another content.
@@ -131,13 +133,13 @@ def test_no_revision_loses_its_bundle(kubeconfig: Path, core: client.CoreV1Api, 
     bundles = read_bundles(core)
     assert len(bundles) == 2
 
-    fail_update(is_old=True)
+    fail_update(kubeconfig, is_old=True)
     assert read_bundles(core) == bundles
-    apply(is_old=True)
+    apply(kubeconfig, is_old=True)
     wait_for_pods(core, have_bundle=False)
     assert not read_bundles(core)
 
-    apply()
+    apply(kubeconfig)
     terraform(STACK, "destroy", "-input=false", "-auto-approve")
     assert [each.metadata.name for each in core.list_namespaced_config_map(NAMESPACE).items] == [
         "kube-root-ca.crt"

@@ -21,6 +21,8 @@ from aether_infra.kubernetes.constructs.resource import AddObject, KubernetesDat
 from aether_infra.kubernetes.names import BUNDLE, BUNDLE_INDEX, NODE_CONTAINER
 from aether_infra.terraform.builtin import resource_address
 from aether_infra.terraform.bundle import read_bundle_base64
+from aether_infra.terraform.stack import ClusterStack
+from aether_infra.terraform.tree import stack_of
 
 DIRECTORY, _, FILE = BUNDLE_PATH.rpartition("/")
 BUNDLE_MOUNT: Final = {"name": BUNDLE, "mount_path": DIRECTORY, "read_only": True}
@@ -45,8 +47,9 @@ def add_bundles(scope: Construct, add: AddObject, namespace: Namespace) -> Kuber
         "${each.key}",
         immutable=True,
         binary_data={FILE: "${sensitive(each.value)}"},
-        # A configuration without bundles then deletes them last, and only if its rollout has succeeded.
-        lifecycle={"create_before_destroy": True},
+        # A release without bundles then deletes them last, and only if its rollout has succeeded. Terraform propagates
+        # this setting to all dependencies, where it could make the replacement of a team's resource fail.
+        lifecycle={"create_before_destroy": True} if isinstance(stack_of(scope), ClusterStack) else None,
     )
     bundles.add_override("for_each", f"${{merge({kept}, local.{own.friendly_unique_id})}}")
     names = f'${{{{for name in keys({resource_address(bundles)}) : name => ""}}}}'
