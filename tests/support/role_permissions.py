@@ -149,6 +149,8 @@ SCRIPTS: Final = {
             "ecr:GetDownloadUrlForLayer",
         ],
         r"aws autoscaling set-instance-health": ["autoscaling:SetInstanceHealth"],
+        # The script names a version: https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObject.html
+        r"aws s3api get-object": ["s3:GetObjectVersion"],
         r"aws ssm get-document": ["ssm:GetDocument"],
         r"aws ssm get-parameter": ["kms:Decrypt", "ssm:GetParameter"],
         r"aws secretsmanager get-secret-value": ["kms:Decrypt", "secretsmanager:GetSecretValue"],
@@ -159,6 +161,8 @@ SCRIPTS: Final = {
         r"https://www\.googleapis\.com/auth/cloud-platform": [],  # A token audience, not a request.
         # https://cloud.google.com/secret-manager/docs/access-control
         r"https://secretmanager\..*:access": ["roles/secretmanager.secretAccessor"],
+        # https://cloud.google.com/storage/docs/access-control/iam-roles
+        r"https://storage\.googleapis\.com/": ["roles/storage.objectViewer"],
     },
     "azure": {
         # https://learn.microsoft.com/en-us/azure/container-registry/container-registry-rbac-built-in-roles-overview
@@ -171,6 +175,8 @@ SCRIPTS: Final = {
         r"https://\$(?:1|host)/.*/docker/token": ["read repos"],
         # https://docs.oracle.com/en-us/iaas/Content/Identity/Reference/keypolicyreference.htm
         r"oci secrets secret-bundle get": ["read secret-bundles"],
+        # https://docs.oracle.com/en-us/iaas/Content/Identity/Reference/objectstoragepolicyreference.htm
+        r"oci os object get": ["read objects"],
         r"oci raw-request": [],  # Classified by its URL instead.
     },
 }
