@@ -252,14 +252,9 @@ def test_api_keys_are_not_in_the_state_or_in_custom_data(synthesize: Synthesize)
     secrets = resources(stack, "key_vault_secret")
     write_only = [secret for secret in secrets if "value" not in secret]
     assert sum("AETHER_API_KEYS=" in secret["value_wo"] for secret in write_only) == 1
-    # Only the stored programs are in the state.
-    in_state = json.dumps([secret["value"] for secret in secrets if "value" in secret])
-    assert set(re.findall(r"local\.([\w-]+)_", in_state)) == {
-        "nodes_secrets_machine-encoded",
-        "nodes_secrets_supervisor-encoded",
-    }
-    names = {secret["name"].rstrip("-23456789") for secret in secrets if "value" in secret}
-    assert names == {"machine", "supervisor"}
+    # Only the bundle is in the state.
+    assert all(re.fullmatch(r"bundle-\d+", secret["name"]) for secret in secrets if "value" in secret)
+    assert all("bundle.tar.bz2" in secret["value"] for secret in secrets if "value" in secret)
     # A comparison with `uuid()` only defers a value to the apply.
     text = json.dumps(stack).replace("joined-${uuid()}", "").replace("uuid() ==", "")
     assert text.count("uuid()") == json.dumps([write_only, stack["locals"]]).count("uuid()")

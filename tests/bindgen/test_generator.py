@@ -24,6 +24,7 @@ OCI = ROOT / "tools/schemas/oci-8.28.0.json"
 ADDITIONS = ROOT / "tools/schemas/oci-8.28.0.additions.json"
 ORACLE = ROOT / "constructs/aether_infra/oracle/bindings"
 DIGITALOCEAN_SCHEMAS = ROOT / "tools/schemas/digitalocean-2.99.1.json"
+SPACES = ROOT / "tools/schemas/digitalocean-2.99.1.additions.json"
 DIGITALOCEAN = ROOT / "constructs/aether_infra/digitalocean/bindings"
 
 
@@ -41,7 +42,7 @@ def shuffled(value: Any, randomly: random.Random) -> Any:
 
 @pytest.mark.parametrize(
     ("schemas", "directory"),
-    [([OCI, ADDITIONS, "--provider", "oracle/oci"], ORACLE), ([DIGITALOCEAN_SCHEMAS], DIGITALOCEAN)],
+    [([OCI, ADDITIONS, "--provider", "oracle/oci"], ORACLE), ([DIGITALOCEAN_SCHEMAS, SPACES], DIGITALOCEAN)],
 )
 def test_the_bundled_bindings_are_up_to_date(
     schemas: list[object], directory: Path, capsys: pytest.CaptureFixture[str]
@@ -72,6 +73,9 @@ def test_the_additions_only_restore_attributes_missing_from_the_schema() -> None
         for file in (OCI, ADDITIONS)
     )
     assert "oci_identity_policy.description" in added
+    # The schema lacks this resource altogether.
+    assert not any(path.startswith("oci_objectstorage_object.") for path in given)
+    added = {path for path in added if not path.startswith("oci_objectstorage_object.")}
     lost = {path for path in added if path.rpartition(".")[2] in {"description", "version"}}
     assert not lost & given
     # These two are lists of objects that regain a field.
@@ -355,4 +359,4 @@ def test_an_object_that_can_only_be_empty_is_an_argument(
 
 def test_a_utf16_schema_from_powershell_is_accepted(tmp_path: Path) -> None:
     (tmp_path / DIGITALOCEAN_SCHEMAS.name).write_text(DIGITALOCEAN_SCHEMAS.read_text("utf-8"), "utf-16")
-    assert run(tmp_path / DIGITALOCEAN_SCHEMAS.name, "--out", DIGITALOCEAN, "--check") == 0
+    assert run(tmp_path / DIGITALOCEAN_SCHEMAS.name, SPACES, "--out", DIGITALOCEAN, "--check") == 0

@@ -77,3 +77,19 @@ def test_the_fake_keeps_names_and_the_default_vpc_and_boots_slowly(digitalocean:
     send("PUT", "fake", boot_seconds=3600)
     droplet = send("POST", "v2/droplets", name="a", region="fra1", size="s", image="i")["droplet"]["id"]
     assert send("GET", f"v2/droplets/{droplet}")["droplet"]["status"] == "new"
+
+
+@pytest.mark.further
+def test_spaces_serves_public_versions_and_deletes_only_an_empty_bucket(digitalocean: str) -> None:
+    with httpx.Client(proxy=digitalocean, base_url="http://shop.fra1.spaces.test", timeout=60) as client:
+        key = {"Authorization": "any"}
+        assert "AccessDenied" in client.put("/").text
+        assert "InvalidLocation" in client.put("http://shop.nyc1.spaces.test/", headers=key).text
+        client.put("/", headers=key).raise_for_status()
+        client.put("/?versioning", headers=key, content="<Status>Enabled</Status>").raise_for_status()
+        client.put("/bundle", headers=key | {"x-amz-acl": "public-read"}, content="first").raise_for_status()
+        version = client.head("/bundle").headers["x-amz-version-id"]
+        client.put("/bundle", headers=key, content="private").raise_for_status()
+        assert "AccessDenied" in client.get("/bundle").text
+        assert client.get(f"/bundle?versionId={version}").text == "first"
+        assert "BucketNotEmpty" in client.delete("/", headers=key).text

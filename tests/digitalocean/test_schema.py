@@ -11,7 +11,7 @@ from team_stacks import SCENARIOS, Scenario, render
 
 from configs import ROOT
 
-(SCHEMA,) = (ROOT / "tools/schemas").glob("digitalocean-*.json")
+SCHEMAS = sorted((ROOT / "tools/schemas").glob("digitalocean-*.json"))
 
 
 UNRECORDED = (
@@ -24,7 +24,7 @@ UNRECORDED = (
 
 
 def find_violations(stack: dict[str, Any]) -> list[str]:
-    return [each for each in problems(stack, SCHEMA) if not each.startswith(UNRECORDED)]
+    return [each for each in problems(stack, *SCHEMAS) if not each.startswith(UNRECORDED)]
 
 
 @pytest.mark.further

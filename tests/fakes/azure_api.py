@@ -310,10 +310,15 @@ class AzureApi(CloudApi):
         needed = "set" if method in {"PUT", "PATCH"} else method.lower()
         # Source: https://github.com/CDCgov/prime-reportstream/issues/17088
         require(needed in allowed, f"Forbidden: no secrets {needed} permission")
-        path = "/".join(path.split("/")[:3])
+        url, path = f"https://{host}{path}", "/".join(path.split("/")[:3])
         key = f"{vault['id']}{path}".lower()
+        if method == "GET" and url in self.resources.get(key, {}).get("versions", ()):
+            return 200, self.resources[key] | {"id": url, "value": self.resources[key]["versions"][url]}, {}
         if method == "PUT":  # Each value is a new version: /rest/api/keyvault/secrets/set-secret.
-            body |= {"id": f"https://{host}{path}/{uuid4().hex}"}
+            # Source: https://learn.microsoft.com/en-us/azure/key-vault/secrets/about-secrets
+            require(len(body["value"].encode()) <= 25 * 1024, "BadParameter: the secret is too large")
+            url = f"https://{host}{path}/{uuid4().hex}"
+            body |= {"id": url, "versions": {url: body["value"]}}
         if needed == "set":
             self.resources[key] = merge(self.resources.get(key), body)
         if key not in self.resources:

@@ -5,6 +5,7 @@ The provider connects through a local proxy, which handles every request itself.
 
 from __future__ import annotations
 
+import bz2
 import json
 import re
 import ssl
@@ -21,10 +22,13 @@ from typing import Any, ClassVar
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 import pytest
+from bundle_asset import write_bundle
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 from real_terraform import apply_and_check, assert_unchanged, drop_newer_arguments, find_mirror, terraform
+
+from aether_infra.bundle.archive import pack_bundle
 
 Document = dict[str, Any]
 Response = tuple[int, Any, dict[str, str]]
@@ -150,6 +154,8 @@ class _Handler(BaseHTTPRequestHandler):
         api, url = self.server.api, urlsplit("/" + self.path.lstrip("/"))
         content = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         body = json.loads(content) if content.startswith(b"{") else {}
+        if self.headers["Content-Type"] == "application/octet-stream":
+            body = content
         path = re.sub("/+", "/", unquote(url.path))
         if re.fullmatch(api.slow, f"{self.command} {path}"):
             time.sleep(DELAY_SECONDS)
@@ -162,7 +168,8 @@ class _Handler(BaseHTTPRequestHandler):
                 api.rejections.append(f"{self.command} {path}: {reason}")
                 problem = {"code": "Rejected", "message": reason}
                 status, result, headers = 400, {"error": problem, **problem}, {}
-            content = b"" if result is None else json.dumps(result).encode()
+            is_raw = result is None or isinstance(result, bytes)
+            content = (result or b"") if is_raw else json.dumps(result).encode()
         self.send_response(status)
         for name, value in {"Content-Type": "application/json", **headers}.items():
             self.send_header(name, value)
@@ -188,6 +195,9 @@ class Deployment:
             if not list(Path(self.mirror).glob(f"*/{self.api.provider}/{provider['version']}")):
                 del provider["version"]
         (self.directory / "main.tf.json").write_text(json.dumps(stack, indent=2), "utf-8")
+        write_bundle(self.directory, stack)
+        for path in set(re.findall(r"assets/[\w/-]+/bundle\.tar\.bz2", json.dumps(stack))):  # Azure's
+            (self.directory / path).write_bytes(bz2.compress(pack_bundle()))
         if not (self.directory / ".terraform").exists():
             terraform(self.directory, "init", "-input=false", f"-plugin-dir={self.mirror}")
 

@@ -22,6 +22,7 @@ from itertools import count
 from typing import Any, Final
 from urllib.parse import parse_qsl, unquote, urlsplit
 
+import digitalocean_spaces
 from digitalocean_specification import find_problems
 from emulators import serve
 from jsonschema import Draft202012Validator
@@ -330,7 +331,11 @@ class Api(BaseHTTPRequestHandler):
     def handle_request(self) -> None:
         """Validate and execute one request."""
         length = int(self.headers.get("Content-Length") or 0)
-        body = json.loads(self.rfile.read(length) or "{}")
+        content = self.rfile.read(length)
+        if self.headers["Host"].endswith(digitalocean_spaces.DOMAIN):
+            self.serve_spaces(content)
+            return
+        body = json.loads(content or "{}")
         url = urlsplit(self.path)
         path, query = unquote(url.path).removeprefix("/v2/").strip("/"), dict(parse_qsl(url.query))
         print(self.command, path, json.dumps(body)[:300], flush=True)  # noqa: T201 - a log
@@ -356,7 +361,20 @@ class Api(BaseHTTPRequestHandler):
             else:
                 self.find(collection, id_, query)
 
-    do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = handle_request
+    do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = do_HEAD = handle_request
+
+    def serve_spaces(self, content: bytes) -> None:
+        """Handle a request for a bucket or an object."""
+        url = urlsplit(self.path)
+        request = (self.command, unquote(url.path).lstrip("/"))
+        query = dict(parse_qsl(url.query, keep_blank_values=True))
+        buckets = RESOURCES.setdefault("buckets", {})
+        status, body, headers = digitalocean_spaces.respond(buckets, request, query, self.headers, content)
+        self.send_response(status)
+        for name, value in {**headers, "Content-Length": str(len(body))}.items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(b"" if self.command == "HEAD" else body)
 
     def serve_fixed(self, path: str) -> bool:
         """Serve the responses that are the same in every account. Returns whether the path was one of them."""

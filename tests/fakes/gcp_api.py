@@ -16,8 +16,9 @@ import time
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler
 from typing import Any
-from urllib.parse import parse_qsl, urlsplit
+from urllib.parse import parse_qsl, unquote, urlsplit
 
+import gcp_storage
 from discovery import find_problems
 from emulators import serve
 
@@ -207,14 +208,19 @@ class Api(BaseHTTPRequestHandler):
     def handle_request(self) -> None:
         """Validate and execute one request."""
         length = int(self.headers.get("Content-Length") or 0)
-        body: Document = json.loads(self.rfile.read(length) or "{}")
+        content = self.read_chunks() if self.headers["Transfer-Encoding"] else self.rfile.read(length)
         url = urlsplit(self.path)
+        if "/storage/v1/b" in url.path:
+            path = unquote(url.path.partition("/storage/v1/")[2]).rstrip("/")
+            self.serve_storage(path, dict(parse_qsl(url.query)), content)
+            return
+        body: Document = json.loads(content or "{}")
         query = dict(parse_qsl(url.query))
         # Some clients mangle the path prefix, because their regular expression expects HTTPS.
         service = re.match(r"/([a-z]+)", url.path)[1].removesuffix("v")  # type: ignore[index]
         if service == "fake":
             CONDITIONS.update(body)
-            self.respond({"resources": [*RESOURCES, *TAGS]})
+            self.respond({"resources": [*RESOURCES, *TAGS, *gcp_storage.BUCKETS]})
             return
         if service == "tags":
             self.serve_tags(url.path.removeprefix("/tags/v3/").rstrip("/"), query, body)
@@ -284,6 +290,30 @@ class Api(BaseHTTPRequestHandler):
             self.create(f"{path}/{name}", base, inner if service == "container" else body)
 
     do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = handle_request
+
+    def read_chunks(self) -> bytes:
+        """Read a body without a length, as which the provider uploads an object."""
+        content = b""
+        while size := int(self.rfile.readline(), 16):
+            content += self.rfile.read(size + 2)[:size]
+        self.rfile.readline()
+        return content
+
+    def serve_storage(self, path: str, query: dict[str, str], content: bytes) -> None:
+        """Handle Cloud Storage. A change of a policy is slow, so that a VM which does not wait for it comes first."""
+        type_ = self.headers.get("Content-Type", "")
+        is_upload = type_.startswith("multipart/")
+        body = gcp_storage.parse_upload(type_, content) if is_upload else json.loads(content or "{}")
+        if is_upload:
+            body = {"name": query.get("name")} | body
+        if problems := list(find_rejections("storage", self.command, path, body | {"text": ""})):
+            self.respond({"error": {"code": 400, "message": "; ".join(problems)}}, 400)
+            return
+        if self.command == "PUT":
+            time.sleep(SLOW_SECONDS)
+        print(self.command, "storage", path, flush=True)  # noqa: T201 - a log
+        status, result = gcp_storage.respond(self.command, path, body)
+        self.respond(result, status)
 
     def serve_tags(self, path: str, query: dict[str, str], body: Document) -> None:
         """Handle tags. A binding names its resource by ID: https://cloud.google.com/compute/docs/tag-resources."""

@@ -8,6 +8,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
+import oracle_storage
 from cloud_proxy import CloudApi, Document, Response, merge, require, walk
 from oracle_rules import check_deletion, check_request
 
@@ -101,7 +102,7 @@ class OracleApi(CloudApi):
         for id_ in re.findall(r'"(ocid1\..*?)"', config):
             self.resources[id_] = {"id": id_, "compartmentId": compartment, "cidrBlock": "10.9.0.0/16"}
 
-    def respond(self, method: str, host: str, path: str, query: dict[str, str], body: Any) -> Response:
+    def respond(self, method: str, host: str, path: str, query: dict[str, str], body: Any) -> Response:  # noqa: PLR0911
         """Handle a request."""
         label, path = host.partition(".")[0], re.sub(r"^/\d{8}", "", path).rstrip("/")
         service = "load_balancer" if path.startswith("/loadBalancer") else PACKAGES.get(label, label)
@@ -110,6 +111,10 @@ class OracleApi(CloudApi):
             require(method == "HEAD", f"lookup {host}: no such host")
             self._unresolved.remove(host)
             return 503, None, {}
+        if re.match("/n/[^/]+/b", path):
+            if method == "POST":
+                check_request(self.resources, service, f"POST {path}", body)
+            return oracle_storage.respond(self.resources, method, path, query, body)
         if method == "HEAD":
             return 404, None, {}
         if method == "GET":

@@ -48,7 +48,9 @@ def test_a_cluster_does_not_take_its_project_from_a_shared_registry(documents: d
 @pytest.mark.further
 def test_grant_binds_the_role_to_the_nodes_identity(documents: dict[str, Any]) -> None:
     resources = documents["shop"]["resource"]
-    members = resources["google_storage_bucket_iam_member"].values()
+    members = [
+        each for name, each in resources["google_storage_bucket_iam_member"].items() if "_bundle_" not in name
+    ]
     assert sorted((each["role"], each["member"].partition(":")[0]) for each in members) == [
         ("roles/storage.objectUser", "principal"),
         ("roles/storage.objectUser", "serviceAccount"),

@@ -57,3 +57,20 @@ def test_the_fake_rejects_what_google_rejects(google: str) -> None:
     assert "alreadyExists" in send("POST", f"{group}/core/createInstances", instances=[{"name": "node-1"}])
     httpx.put(f"{google}/fake", json={"boot_seconds": 3600}, timeout=60)
     assert '"isStable": true, "versionTarget": {"isReached": false}' in send("GET", f"{group}/core")
+
+
+@pytest.mark.emulated
+def test_the_fake_rejects_what_cloud_storage_rejects(google: str) -> None:
+    def send(method: str, path: str, **body: Any) -> str:
+        return httpx.request(method, f"{google}/storage/v1/{path}", json=body, timeout=60).text
+
+    bucket = {"location": "us", "iamConfiguration": {"publicAccessPrevention": "enforced"}}
+    assert "SERVICE_DISABLED" in send("POST", "b", name="shop", **bucket)
+    enable = f"{google}/serviceusage/v1/projects/shop/services:batchEnable"
+    httpx.post(enable, json={"serviceIds": ["storage.googleapis.com"]}, timeout=60).raise_for_status()
+    assert "Invalid bucket name" in send("POST", "b", name="my-google-shop", **bucket)
+    assert "error" not in send("POST", "b", name="shop", **bucket)
+    assert "not available" in send("POST", "b", name="shop", **bucket)
+    assert "Public access prevention" in send("PUT", "b/shop/iam", bindings=[{"members": ["allUsers"]}])
+    assert "error" not in send("POST", "b/shop/o", name="bundle")
+    assert "not empty" in send("DELETE", "b/shop")

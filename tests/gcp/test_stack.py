@@ -272,7 +272,7 @@ def test_api_keys_are_not_in_the_state_or_in_vm_metadata(synthesize: Synthesize)
     versions = resources(stack, "google_secret_manager_secret_version")
     assert sum("AETHER_API_KEYS=" in version["secret_data_wo"] for version in versions) == 1
     assert not any("secret_data" in version for version in versions)
-    without_names = json.dumps(stack).replace(UNIQUE_SUFFIX, "")
+    without_names = json.dumps(stack).replace(UNIQUE_SUFFIX, "").replace("aether-bundle-${uuid()}", "")
     assert without_names.count("uuid()") == json.dumps([versions, stack["locals"]]).count("uuid()")
 
 

@@ -104,3 +104,20 @@ def test_an_instance_boots_slowly_and_its_health_is_stale(api: OracleApi) -> Non
     )
     api.boot_seconds = 0
     assert (read(f"/instances/{id_}")["lifecycleState"], read(health)["status"]) == ("RUNNING", "CRITICAL")
+
+
+def test_a_deleted_object_keeps_its_versions_which_block_deleting_the_bucket(api: OracleApi) -> None:
+    def send(method: str, path: str, body: Any = None, **query: str) -> Any:
+        return api.respond(method, "objectstorage", f"/n/namespace/b{path}", query, body or {})
+
+    send("POST", "", {"compartmentId": COMPARTMENT, "name": "shop", "versioning": "Enabled"})
+    send("PUT", "/shop/o/bundle", b"first")
+    version = send("GET", "/shop/o/bundle")[2]["version-id"]
+    send("DELETE", "/shop/o/bundle")
+    assert send("GET", "/shop/o/bundle")[0] == 404
+    assert send("GET", "/shop/o/bundle", versionId=version)[1] == b"first"
+    for each in send("GET", "/shop/objectversions")[1]["items"]:
+        with pytest.raises(RejectedError, match="BucketNotEmpty"):
+            send("DELETE", "/shop")
+        send("DELETE", "/shop/o/bundle", versionId=each["versionId"])
+    assert send("DELETE", "/shop")[0] == 204

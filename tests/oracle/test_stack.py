@@ -173,14 +173,6 @@ def test_https_listeners_wait_for_the_certificate_policy(stacks: dict[str, Any])
 def test_vault_generates_the_keys(synthesize: Synthesize) -> None:
     stack = synthesize(VM)["oracle"]
     secrets = resources(stack, "vault_secret")
-    programs = [each for each in secrets if "secret_content" in each]
-    assert [each["secret_name"].partition("-$")[0] for each in programs] == [
-        "machine",
-        *(f"supervisor-{number}" for number in range(2, len(programs))),
-        "supervisor",
-    ]
-    assert len(programs) in {6, 7}, "the supervisor and the repairs take about five secrets"
-    secrets = [each for each in secrets if each not in programs]
     assert {each["secret_name"] for each in secrets} == {
         "operator-key",
         "own-key",

@@ -17,6 +17,7 @@ ENDPOINTS = {
     "resource_manager": "resourcemanager/v1",
     "secret_manager": "secretmanager/v1",
     "service_usage": "serviceusage/v1",
+    "storage": "storage/v1",
     "tags": "tags/v3",
     "tags_location": "tags/v3",
 }

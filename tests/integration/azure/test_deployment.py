@@ -6,13 +6,13 @@ about 100 s.
 
 from __future__ import annotations
 
+import bz2
 import gzip
 import json
 import lzma
 import re
-from base64 import b64decode, b64encode
+from base64 import b64decode
 from collections.abc import Callable
-from hashlib import shake_128
 from pathlib import Path
 from typing import Any
 
@@ -21,8 +21,10 @@ from azure_api import BASTION_CIDR, AzureApi
 from azure_rules import RULES, find_all
 from cloud_proxy import Deployment, find_address, require, unprotected
 from destroy_command import destroy
+from next_release import next_release
 from real_terraform import terraform
 
+from aether_infra.bundle.archive import pack_bundle
 from configs import ROOT, configs_of, weekly_except
 
 Synthesize = Callable[[str], dict[str, Any]]
@@ -185,26 +187,29 @@ def test_core_nodes_are_updated_one_at_a_time(
 
 
 @pytest.mark.weekly
-def test_vms_read_the_stored_supervisor_of_their_deployment(
+def test_every_vm_can_read_its_bundle_after_a_failed_update_and_a_revert(
     api: AzureApi, deployment: Deployment, synthesize: Synthesize
 ) -> None:
-    def read_versions() -> set[str]:
-        """The versions that new workers read, which must be the current ones."""
+    def find_parts() -> list[tuple[str, str]]:
+        """The host and the path of each version that new workers read."""
         (workers,) = find_all(api.resources, "virtualmachinescalesets")
         (user_data,) = set(re.findall(r"H4sI[\w+/=]+", json.dumps(workers)))
-        read = set(
-            re.findall(r"https://\S+/supervisor[\w/-]+", gzip.decompress(b64decode(user_data)).decode())
+        return re.findall(
+            r"https://(\S+?)(/secrets/bundle[\w/-]+)", gzip.decompress(b64decode(user_data)).decode()
         )
-        assert read == {each["id"] for key, each in api.resources.items() if "/secrets/supervisor" in key}
-        return read
 
-    bundle = b64encode(shake_128().digest(20_000)).decode()
-    first = VM.replace("[cloud]\n", f'[cloud]\nenvironment.BUNDLE = "{bundle}"\n')
-    second = first.replace("[cloud]\n", "[cloud]\nmax_concurrent_requests = 32\n").replace(
-        "pragmaticalabs", "acme"
-    )
-    deployment.apply(synthesize(first)["azure"])
-    versions = read_versions()
-    fail_update(api, deployment, synthesize(second)["azure"])
-    deployment.apply(synthesize(first)["azure"])
-    assert read_versions() - versions
+    def download(parts: list[tuple[str, str]]) -> bytes:
+        values = (api.respond("GET", host, path, {}, {})[1]["value"] for host, path in parts)
+        return bz2.decompress(b64decode("".join(values)))
+
+    deployment.apply(synthesize(VM)["azure"])
+    first = find_parts()
+    with next_release(VM) as (stack, bundle):
+        fail_update(api, deployment, stack)
+        assert find_parts() == first
+        deployment.apply(stack)
+    second = find_parts()
+    assert (download(first), download(second)) == (pack_bundle(), bundle)
+    deployment.apply(synthesize(VM)["azure"])
+    deployment.assert_unchanged()
+    assert (download(find_parts()), download(second)) == (pack_bundle(), bundle)

@@ -11,6 +11,7 @@ from typing import Any
 
 import httpx
 import pytest
+from bundle_asset import write_bundle
 from cloud_proxy import find_address
 from destroy_command import destroy
 from emulators import run_emulator
@@ -36,13 +37,21 @@ def set_conditions(digitalocean: str, **conditions: object) -> dict[str, list[st
 
 
 @pytest.fixture
-def apply(synthesize: Any, digitalocean: str, tmp_path: Path) -> Callable[[str], None]:
+def apply(
+    synthesize: Any, digitalocean: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> Callable[[str], None]:
     """Apply a configuration."""
     mirror = find_mirror(f"digitalocean/digitalocean/{VERSION}")
+    monkeypatch.setenv("HTTP_PROXY", digitalocean)  # each bucket has its own host name
+    monkeypatch.setenv("NO_PROXY", "127.0.0.1,localhost")
+    monkeypatch.setenv("SPACES_ENDPOINT_URL", "http://{{.Region}}.spaces.test")
+    monkeypatch.setenv("SPACES_ACCESS_KEY_ID", "any")
+    monkeypatch.setenv("SPACES_SECRET_ACCESS_KEY", "any")
 
     def run(text: str) -> None:
         document = json.loads(json.dumps(synthesize(text)["digitalocean"]))
         document["provider"]["digitalocean"] = [{"token": "any", "api_endpoint": digitalocean}]
+        write_bundle(tmp_path, document)
         try:
             apply_stack(tmp_path, document, mirror)
         except AssertionError:

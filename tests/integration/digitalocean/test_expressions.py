@@ -63,7 +63,8 @@ def test_environment_values_arrive_intact(tmp_path: Path) -> None:
         "locals": values,
         "output": {"it": {"value": droplet["user_data"]}},
     }
-    (tmp_path / "main.tf.json").write_text(json.dumps(module), "utf-8")
+    without_store = re.sub(r"digitalocean_spaces_\w+\.[\w-]+\.\w+", "0", json.dumps(module))
+    (tmp_path / "main.tf.json").write_text(without_store, "utf-8")
     ascii_text = AWKWARD.encode("ascii", "ignore").decode()
     terraform(tmp_path, "apply", "-auto-approve", f"-var=text={ascii_text}")
     state = json.loads((tmp_path / "terraform.tfstate").read_text("utf-8"))

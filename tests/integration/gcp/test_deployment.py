@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from base64 import b64decode
 from collections import Counter
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -10,11 +11,14 @@ from typing import Any
 
 import httpx
 import pytest
+from bundle_asset import write_bundle
 from destroy_command import destroy
 from emulators import run_emulator
 from google_stack import point_at_fake
+from next_release import next_release
 from real_terraform import apply_stack, assert_unchanged, find_mirror, read_unprotected
 
+from aether_infra.bundle.archive import pack_bundle
 from configs import weekly_except
 
 pytestmark = pytest.mark.timeout(1800)
@@ -45,14 +49,15 @@ def google(tmp_path: Path) -> Iterator[str]:
 @pytest.fixture
 def apply(
     synthesize: Any, google: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> Callable[[str], None]:
-    """Apply a configuration."""
+) -> Callable[..., None]:
+    """Apply a configuration, or the given stack of it."""
     mirror = find_mirror("hashicorp/google/6.*")
     # The provider looks up its token at a URL that is not configurable. As a proxy, the fake rejects that quickly.
     monkeypatch.setenv("HTTPS_PROXY", google)
 
-    def run(text: str) -> None:
-        document = point_at_fake(synthesize(text)["gcp"], google)
+    def run(text: str, stack: dict[str, Any] | None = None) -> None:
+        document = point_at_fake(stack or synthesize(text)["gcp"], google)
+        write_bundle(tmp_path, document)
         if BROKEN in text:
             for group in document["resource"]["google_compute_instance_group_manager"].values():
                 group["timeouts"] |= {
@@ -134,6 +139,32 @@ def test_vm_cluster_survives_configuration_changes(
 def test_an_empty_project_accepts_the_example(example: str, apply: Callable[[str], None]) -> None:
     """The fake does not model enough of GKE to check that a second plan is empty."""
     apply(re.sub("(?m)^dns_zone = .*$", "", read_unprotected(example)))
+
+
+@pytest.mark.weekly
+def test_every_template_can_read_its_bundle_until_destroy(
+    apply: Callable[..., None], google: str, tmp_path: Path
+) -> None:
+    def find_object() -> str:
+        templates = read_items(f"{google}/compute/v1/projects/my-project/global/instanceTemplates")
+        ((bucket, name),) = set(re.findall(r"storage\.googleapis\.com/([\w-]+)/([\w.]+)", str(templates)))
+        return f"{google}/storage/v1/b/{bucket}/o/{name}"
+
+    def download(url: str) -> bytes:
+        return b64decode(httpx.get(url, timeout=60).json()["text"])
+
+    text = '[cloud.gcp]\ncompute = "vm"\nproject = "my-project"\nmax_nodes = 10'
+    apply(text)
+    first = find_object()
+    with next_release(text) as (stack, bundle):
+        apply(text, stack)
+    second = find_object()
+    assert (download(first), download(second)) == (pack_bundle(), bundle)
+    apply(text)
+    assert_unchanged(tmp_path)
+    assert (download(find_object()), download(second)) == (pack_bundle(), bundle)
+    destroy(tmp_path, text)
+    assert not set_conditions(google)
 
 
 def enable_compute(google: str) -> None:

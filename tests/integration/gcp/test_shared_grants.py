@@ -12,6 +12,7 @@ from typing import Any
 
 import httpx
 import pytest
+from bundle_asset import write_bundle
 from destroy_command import destroy
 from emulators import run_emulator
 from google_stack import point_at_fake
@@ -85,6 +86,7 @@ def upgrade(directory: Path, google: str) -> None:
     stack = point_at_fake(synthesized_stacks(CONFIG.format(directory.name))["gcp"], google)
     del stack["terraform"]["backend"]
     (directory / "main.tf.json").write_text(json.dumps(stack), "utf-8")
+    write_bundle(directory, stack)
     output = terraform(directory, "apply", "-auto-approve", "-parallelism=32")
     deleted = {address.partition(".")[0] for address in DELETION.findall(output)}
     assert deleted <= {"google_compute_instance_template", "terraform_data"}

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import gzip
 import re
+from base64 import b64decode
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -10,9 +12,11 @@ from typing import Any
 import pytest
 from cloud_proxy import Deployment, find_address, unprotected
 from destroy_command import destroy
+from next_release import next_release
 from oracle_api import OracleApi
 from real_terraform import terraform
 
+from aether_infra.bundle.archive import pack_bundle
 from configs import ROOT, configs_of, weekly_except
 
 Synthesize = Callable[[str], dict[str, Any]]
@@ -36,6 +40,42 @@ def test_apply_and_destroy(
     existing = set(api.resources)
     deployment.apply(synthesize(config)["oracle"])
     deployment.apply(synthesize(unprotected(config))["oracle"], "-destroy")
+    assert set(api.resources) == existing
+
+
+@pytest.mark.weekly
+def test_every_instance_can_read_its_bundle_until_destroy(
+    api: OracleApi, deployment: Deployment, synthesize: Synthesize
+) -> None:
+    def read_user_data(kind: str) -> str:
+        found = next(each for key, each in api.resources.items() if key.startswith(f"ocid1.{kind}."))
+        launch = found["instanceDetails"]["launchDetails"] if "instanceDetails" in found else found
+        return gzip.decompress(b64decode(launch["metadata"]["user_data"])).decode()
+
+    def download(user_data: str) -> bytes:
+        options = dict(
+            re.findall(
+                r"--(namespace|bucket-name|name|version-id) ([\w.-]+)",
+                user_data.partition("os object get")[2].partition("--file")[0],
+            )
+        )
+        path = f"/n/{options['namespace']}/b/{options['bucket-name']}/o/{options['name']}"
+        return b64decode(
+            api.respond("GET", "objectstorage", path, {"versionId": options["version-id"]}, {})[1]
+        )
+
+    api.add_existing(VM)
+    existing = set(api.resources)
+    deployment.apply(synthesize(VM)["oracle"])
+    with next_release(VM) as (stack, bundle):
+        deployment.apply(stack)
+    assert not api.find_events(VM_EVENTS)
+    second = read_user_data("instanceconfiguration")
+    assert (download(read_user_data("instance")), download(second)) == (pack_bundle(), bundle)
+    deployment.apply(synthesize(VM)["oracle"])
+    deployment.assert_unchanged()
+    assert (download(read_user_data("instanceconfiguration")), download(second)) == (pack_bundle(), bundle)
+    destroy(deployment.directory, VM)
     assert set(api.resources) == existing
 
 

@@ -42,7 +42,8 @@ class BundleStore(Construct):
     def __init__(self, scope: Construct, id_: str, *, secrets: NodeSecrets) -> None:
         super().__init__(scope, id_)
         encoded = Fn.filebase64(_add_file(stack_of(self)))
-        size = 4 * ceil(len(_compress()) / (3 * PARTS))
+        compressed = _compress(pack_bundle())
+        size = 4 * ceil(len(compressed) / (3 * PARTS))
         parts = [
             KeyVaultSecret(
                 self,
@@ -62,7 +63,7 @@ class BundleStore(Construct):
             "versions",
             input={"urls": to_token(f'uuid() == "" ? "" : {urls}')},
             triggers_replace={
-                "digest": sha256(_compress()).hexdigest(),
+                "digest": sha256(compressed).hexdigest(),
                 "secrets": [part.versionless_id for part in parts],
             },
             lifecycle=TerraformResourceLifecycle(ignore_changes=["input"]),
@@ -73,11 +74,11 @@ class BundleStore(Construct):
 
 
 @cache
-def _compress() -> bytes:
+def _compress(bundle: bytes) -> bytes:
     """Unlike zlib, bzip2 writes the same bytes on every computer."""
-    return bz2.compress(pack_bundle())
+    return bz2.compress(bundle)
 
 
 @once_per_construct
 def _add_file(stack: TerraformStack) -> str:
-    return add_asset(stack, "aether-compressed-bundle", "bundle.tar.bz2", _compress()).path
+    return add_asset(stack, "aether-compressed-bundle", "bundle.tar.bz2", _compress(pack_bundle())).path

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import time
 from collections.abc import Iterator, Mapping
@@ -40,6 +41,8 @@ DELETED: Final = frozenset({"archive", "deleted", "deleting"})
 `specification/resources` in https://github.com/digitalocean/openapi (as of 2026-12)."""
 CLUSTER_TAG: Final = re.compile(r"k8s:([0-9a-f-]{36})")
 """The tag with which DOKS marks its Droplets."""
+SPACES_KEY: Final = ("SPACES_ACCESS_KEY_ID", "SPACES_SECRET_ACCESS_KEY")
+"""The variables from which the provider reads its key for Spaces."""
 POOL_SECONDS = 600
 POOL_PAUSE_SECONDS = 15
 
@@ -92,6 +95,15 @@ class DigitaloceanPreflight(Preflight[DigitaloceanConfig]):
     def executables(self) -> list[Executable]:
         """List doctl, and SSH, through which Droplets are managed."""
         return [DOCTL] if self.section.in_kubernetes else [DOCTL, SSH]
+
+    def check_target(self) -> Iterator[CheckResult]:
+        """Look for the key with which Terraform stores the Droplets' bundle. The API token is not enough."""
+        if not self.section.in_kubernetes:
+            fix = (
+                "Droplets download their bundle from Spaces. Create a Spaces key with full access, and set "
+                f"{' and '.join(SPACES_KEY)}"
+            )
+            yield recommend("Spaces key", all(map(os.environ.get, SPACES_KEY)), fix)
 
     def locate(self, read_data_sources: ReadDataSources, deployed: DeployedCluster) -> Location:
         """Query the team that owns the configured project, or else the default one.

@@ -55,7 +55,8 @@ class GcpPreflight(Preflight[GcpConfig]):
         "always": "serviceusage.services.enable resourcemanager.projects.setIamPolicy "
         "artifactregistry.repositories.create",
         "gke": "container.clusters.create",
-        "vm": "compute.instanceGroupManagers.create secretmanager.secrets.setIamPolicy",
+        "vm": "compute.instanceGroupManagers.create secretmanager.secrets.setIamPolicy "
+        "storage.buckets.create",
         "vm manager": "iam.roles.create iam.serviceAccounts.setIamPolicy",
         "gke manager": "container.clusterRoles.create",
     }

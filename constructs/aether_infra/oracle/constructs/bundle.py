@@ -38,11 +38,11 @@ class BundleStore(Construct):
     def __init__(self, scope: Construct, id_: str, *, compartment: Compartment, name: str) -> None:
         super().__init__(scope, id_)
         self._compartment_id = compartment.compartment_id
-        tenancy = DataOciObjectstorageNamespace(self, "namespace", compartment_id=compartment.tenancy_id)
+        tenancy = DataOciObjectstorageNamespace(self, "namespace", compartment_id=self._compartment_id)
         self.bucket = bucket = ObjectstorageBucket(
             self,
             "Resource",
-            compartment_id=compartment.compartment_id,
+            compartment_id=self._compartment_id,
             namespace=tenancy.namespace,
             name=f"{name}-bundle-{UNIQUE_SUFFIX}",
             access_type="NoPublicAccess",
