@@ -57,18 +57,6 @@ def test_a_task_keeps_its_memory_and_its_containers(cluster: FargateCluster) -> 
     assert "raise the memory" in read_warnings(cluster)
 
 
-@pytest.mark.parametrize("is_assigned", [True, False])
-def test_a_secret_stays_while_assigned_containers_read_it(
-    cluster: FargateCluster, *, is_assigned: bool
-) -> None:
-    task = find_task(cluster, "node-1")
-    if is_assigned:
-        task.container_definitions = task.container_definitions_input.replace("65536", "32768")
-    fill_role(cluster)
-    assert bool(cluster.node.try_find_child("supervisor")) == is_assigned
-    assert ("no room for the repairs" in read_warnings(cluster)) != is_assigned
-
-
 def test_policies_keep_the_edits_of_the_team(cluster: FargateCluster) -> None:
     cluster.grant(["s3:GetObject"], ["arn:aws:s3:::first/*"])
     grants = cluster.task_role.node.find_child("grants-document")

@@ -70,7 +70,8 @@ def test_two_files_cannot_share_a_host_name_or_a_priority() -> None:
 def test_the_stack_adds_only_a_rule_and_a_record(compute: str) -> None:
     stacks = synthesized_stacks(CONFIG + PRIORITY + compute)
     resources = stacks["aws"]["resource"]
-    assert not resources.keys() & {"aws_acm_certificate", "aws_lb", "aws_lb_listener", "aws_s3_bucket"}
+    assert not resources.keys() & {"aws_acm_certificate", "aws_lb", "aws_lb_listener"}
+    assert all("bundle" in name for name in resources.get("aws_s3_bucket", ()))
     [rule] = resources["aws_lb_listener_rule"].values()
     assert (rule["listener_arn"], rule["priority"]) == (LISTENER, 40)
     assert rule["condition"] == [{"host_header": {"values": [HOST]}}]

@@ -59,9 +59,9 @@ DEPLOYED = {
     r"aws_efs_file_system\..*": f"arn:aws:elasticfilesystem:{HERE}:file-system/fs-0123456789abcdef0",
     r"aws_kms_key\..*": f"arn:aws:kms:{HERE}:key/1234abcd",
     r"aws_lb_target_group\..*": f"arn:aws:elasticloadbalancing:{HERE}:targetgroup/shop-{SUFFIX}/73e2d6bc24d8a067",
+    r"aws_s3_bucket\..*bundle.*": f"arn:aws:s3:::shop-bundle-{SUFFIX}",
     r"aws_s3_bucket\..*": f"arn:aws:s3:::invoices-{SUFFIX}",
     r"aws_secretsmanager.*client-key.*": f"arn:aws:secretsmanager:{HERE}:secret:client-key-shop-{SUFFIX}-AbCdEf",
-    r"aws_secretsmanager.*supervisor.*": f"arn:aws:secretsmanager:{HERE}:secret:aether-shop.supervisor-{SUFFIX}-AbCdEf",
     r"aws_secretsmanager.*": f"arn:aws:secretsmanager:{HERE}:secret:aether-shop-{SUFFIX}-AbCdEf",
     r"var\.queue": f"arn:aws:sqs:{HERE}:orders",
 }

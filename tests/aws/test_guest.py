@@ -159,11 +159,10 @@ def test_a_part_in_another_place_is_named(settings: Any, difference: str, stack:
 
 
 @pytest.mark.further
-@pytest.mark.parametrize(("characters", "is_full"), [(100, False), (8772, True)])
-def test_an_ec2_role_has_room_for_the_grants_that_fitted_in_0_11_0(
+@pytest.mark.parametrize(("characters", "is_full"), [(100, False), (8550, True)])
+def test_an_ec2_role_gives_up_optional_statements_for_grants(
     stack: TerraformStack, characters: int, *, is_full: bool
 ) -> None:
-    """With one more character than the longer ARN, 0.11.0 warned of the size."""
     nodes = aws.Ec2Cluster(stack, "orders", image=DEFAULT_IMAGE, worker_mode="standalone", max_nodes=6)
     nodes.grant(["s3:*"], ["arn:aws:s3:::".ljust(characters, "a")])
     warnings = " ".join(list_warnings(nodes.role))

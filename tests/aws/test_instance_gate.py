@@ -16,6 +16,11 @@ from core_nodes import client_error
 from aether_infra.aws.deployed import instance_gate
 
 ASSOCIATION = "3f2504e0-4f89-41d3-9a0c-0305e82c3301"
+CANNOT_START = "the node cannot start: cannot download its bundle"
+FAILED = {
+    "Status": "Failed",
+    "StandardErrorContent": f"Not restarted:\naether-infra: {CANNOT_START}\nexit status 1",
+}
 
 
 @pytest.fixture(scope="module")
@@ -27,7 +32,14 @@ def ssm() -> Any:
     ("steps", "outcome"),
     [
         ("InvalidInstanceId absent Pending Success", nullcontext()),
-        ("absent Pending Failed", pytest.raises(RuntimeError, match="node-1 has not joined")),
+        (
+            "absent Pending Failed output",
+            pytest.raises(RuntimeError, match=f'cluster: "{CANNOT_START}". See'),
+        ),
+        (
+            "absent Failed denied",
+            pytest.raises(RuntimeError, match=r"node-1 has not joined the cluster\. See"),
+        ),
         ("Failed retry Failed Pending Success", nullcontext()),
         ("absent " * 9, pytest.raises(TimeoutError, match="not registered")),
     ],
@@ -42,6 +54,17 @@ def test_waits_until_the_association_succeeds_on_the_instance(
         for step in steps.split():
             if step == "retry":
                 stub.add_response("start_associations_once", {}, {"AssociationIds": [ASSOCIATION]})
+            elif step == "output":
+                executions = [{"ExecutionId": f"{n}{ASSOCIATION[1:]}", "CreatedTime": n} for n in (1, 3, 2)]
+                stub.add_response("describe_association_executions", {"AssociationExecutions": executions})
+                stub.add_response(
+                    "describe_association_execution_targets",
+                    {"AssociationExecutionTargets": [{"OutputSource": {"OutputSourceId": ASSOCIATION}}]},
+                    {"AssociationId": ASSOCIATION, "ExecutionId": executions[1]["ExecutionId"]},
+                )
+                stub.add_response("get_command_invocation", FAILED)
+            elif step == "denied":
+                stub.add_client_error("describe_association_executions", "AccessDeniedException")
             elif step == "InvalidInstanceId":
                 stub.add_client_error("describe_instance_associations_status", step)
             else:
@@ -130,6 +153,7 @@ UNDELIVERABLE = {"Status": "Failed", "StatusDetails": "Undeliverable"}
     [
         ("running", {"Status": "Success"}, "node-2 is down or unreachable"),
         ("running", {"Status": "Failed"}, "It was updated first, and has not joined"),
+        ("running", FAILED, CANNOT_START),
         ("running", {"Status": "InProgress"}, "node-2 is not known to be up yet"),
         ("running", UNDELIVERABLE, "aws ec2 reboot-instances"),
         ("stopped", UNDELIVERABLE, "aws ec2 start-instances"),

@@ -88,14 +88,17 @@ def test_resources_depend_on_the_policies_of_their_roles(config: Any, synthesize
                 assert role_policies(stack, role) <= graph[address], address
     for name, balancer in stack.resources("lb").items():
         if "aws_s3_bucket" in json.dumps(balancer.get("access_logs")):
-            assert {*of_type(graph, "s3_bucket_policy")} <= graph[f"aws_lb.{name}"]
+            assert any(
+                "access-logs" in each
+                for each in {*of_type(graph, "s3_bucket_policy")} & graph[f"aws_lb.{name}"]
+            )
 
 
 @pytest.mark.parametrize("config", [c for c in CONFIGS if "eks" not in c.stem], ids=lambda path: path.stem)
 def test_nodes_keep_their_previous_permissions_until_all_are_updated(config: Any, synthesize: Any) -> None:
     stack = synthesize(config)
     graph = find_dependencies(stack.document)
-    policies = {each["name"]: (id_, each) for id_, each in stack.resources("iam_role_policy").items()}
+    policies = stack.resources("iam_role_policy")
 
     def permissions(policy: dict[str, Any]) -> list[Any]:
         document = stack.document["data"]["aws_iam_policy_document"][policy["policy"].split(".")[2]]
@@ -106,14 +109,25 @@ def test_nodes_keep_their_previous_permissions_until_all_are_updated(config: Any
         constant = {"PullGuardDuty", "ReadOtherDocuments"}
         return [each | {"sid": ""} for each in needed if each["sid"] not in constant]
 
-    (id_, retained), (_, early) = (
-        policies[RETAINED_POLICY],
-        policies.get("run-nodes") or policies["start-tasks"],
-    )
-    assert retained["role"] == early["role"]
-    assert permissions(retained) == permissions(early) != []
-    rollout = of_type(graph, "lambda_invocation", "ecs_service", "autoscaling_group")
-    assert {each for each in rollout if "manager" not in each} <= graph[f"aws_iam_role_policy.{id_}"]
+    early = [
+        each for each in policies.values() if each["name"] in {"run-nodes", "start-tasks", "read-bundle"}
+    ]
+    early = [each for each in early if "manager" not in each["role"]]
+    rollout = {
+        each
+        for each in of_type(graph, "lambda_invocation", "ecs_service", "autoscaling_group")
+        if "manager" not in each
+    }
+    assert len(early) == 2
+    for policy in early:
+        [(id_, retained)] = (
+            (id_, each)
+            for id_, each in policies.items()
+            if (each["name"], each["role"]) == (RETAINED_POLICY, policy["role"])
+        )
+        needed = [each for other in early if other["role"] == policy["role"] for each in permissions(other)]
+        assert sorted(map(str, permissions(retained))) == sorted(map(str, needed)) != []
+        assert rollout <= graph[f"aws_iam_role_policy.{id_}"]
     for version in stack.resources("secretsmanager_secret_version").values():
         assert version["lifecycle"]["create_before_destroy"]
 

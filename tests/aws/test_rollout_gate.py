@@ -7,17 +7,19 @@ import json
 import subprocess
 import sys
 from functools import partial
+from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
 import boto3
 import pytest
+from attrs import evolve
 from botocore.exceptions import ClientError
 from ecs_clients import Ecs
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aether_infra.aws.constructs.lambda_function import _write_archive, read_sources
+from aether_infra.aws.constructs.lambda_function import _pack, read_sources
 from aether_infra.aws.constructs.rollout import ACTIONS, SERVICE_ACTIONS, UNSCOPED_ACTIONS
 from aether_infra.aws.deployed import rollout_gate
 from aether_infra.aws.deployed.fargate.recovery import resume_service
@@ -290,6 +292,48 @@ def test_a_deployment_that_fails_during_the_wait_is_not_retried() -> None:
         ecs.wait("node-1", definition)
 
 
+CANNOT_START = "the node cannot start: its bundle is missing or damaged"
+
+
+def fail_start(ecs: Ecs, log: tuple[str, ...] | None = (f"aether-infra: {CANNOT_START}", "exiting")) -> None:
+    ecs.stop("node-1", "Essential container in task exited")
+    ecs.tasks["node-1"][-1].log = log
+
+
+def test_a_node_that_cannot_start_stops_the_update_at_once() -> None:
+    ecs = Ecs()
+    definition = ecs.update("node-1", joins_after=10**6)
+    ecs.scheduled[100] = partial(fail_start, ecs)
+    with pytest.raises(RolloutError, match=f'node-1 has exited with "{CANNOT_START}"'):
+        ecs.wait("node-1", definition)
+    assert ecs.now == 100
+
+
+def test_a_failed_deployment_quotes_its_node() -> None:
+    ecs = Ecs()
+    definition = ecs.update("node-1", joins_after=10**6)
+    fail_start(ecs)
+    ecs.scheduled[100] = lambda: ecs.deployments["node-1"][0].update(rolloutState="FAILED")
+    with pytest.raises(RolloutError, match=f'failed.*exited with status 1, "{CANNOT_START}"'):
+        ecs.wait("node-1", definition)
+
+
+def test_a_start_that_failed_before_this_apply_does_not_stop_it() -> None:
+    ecs = Ecs()
+    definition = ecs.update("node-1")
+    fail_start(ecs)
+    ecs.tasks["node-1"].append(evolve(ecs.tasks["node-1"][0], arn="next", started=200, stopped=None))
+    assert ecs.wait("node-1", definition) is None
+
+
+def test_an_unreadable_log_leaves_the_reason_of_ecs() -> None:
+    ecs = Ecs()
+    definition = ecs.update("node-1", joins_after=10**6)
+    ecs.scheduled[100] = partial(fail_start, ecs, None)
+    with pytest.raises(RolloutError, match=r"aether exited with status 1\. Later nodes"):
+        ecs.wait("node-1", definition)
+
+
 def test_a_service_that_was_scaled_to_zero_gets_only_one_task() -> None:
     """Two tasks would have the same node id."""
     services = Mock()
@@ -349,8 +393,9 @@ def test_the_permissions_match_the_api_calls() -> None:
 
 
 @pytest.mark.parametrize("module", ["rollout_gate", "instance_gate"])
-def test_a_function_finds_its_imports_in_its_archive(module: str) -> None:
-    archive = _write_archive(module)
+def test_a_function_finds_its_imports_in_its_archive(module: str, tmp_path: Path) -> None:
+    archive = str(tmp_path / "code.zip")
+    Path(archive).write_bytes(_pack(module))
     program = f"import sys, {module}; print(sys.modules['aether_infra.cluster.quorum'].__file__)"
     found = subprocess.check_output(
         [sys.executable, "-c", program], env={"PYTHONPATH": archive}, text=True, timeout=120

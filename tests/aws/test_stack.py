@@ -13,7 +13,6 @@ import pytest
 from snapshot_format import decode
 
 from aether_infra.clouds import load_config
-from aether_infra.cluster.repairs import ARCHIVES
 from configs import configs_of
 
 CONFIGS = configs_of("aws")
@@ -126,8 +125,7 @@ def test_the_stack_contains_no_key(config: Path, synthesize: Any) -> None:
     stack = synthesize(config)
     for version in stack.resources("secretsmanager_secret_version").values():
         assert "secret_string" not in version
-        value = version["secret_string_wo"]
-        assert "uuid()" in value or any(value in each.encode() for each in ARCHIVES)
+        assert "uuid()" in version["secret_string_wo"]
     if load_config(config).section("aws").compute != "eks":
         assert stack.resources("secretsmanager_secret_version")
 
@@ -241,8 +239,13 @@ def test_nat_gateways(synthesize: Any, nat: str, gateways: int) -> None:
 
 def test_logs_and_data_are_not_open_to_anonymous_clients(synthesize: Any) -> None:
     stack = synthesize(EXAMPLES["aws"])
-    block = stack.only("s3_bucket_public_access_block")
-    assert [value for value in block.values() if isinstance(value, bool)] == [True] * 4
+    blocks = stack.resources("s3_bucket_public_access_block").values()
+    assert [value for each in blocks for value in each.values() if isinstance(value, bool)] == [True] * 8
+    assert (
+        [each["sid"] for each in stack.statements].count("DenyPlainHttp")
+        == len(stack.resources("s3_bucket"))
+        == 2
+    )
     document = stack.only("efs_file_system_policy")["policy"].split(".")[2]
     statements = stack.document["data"]["aws_iam_policy_document"][document]["statement"]
     assert [each["effect"] for each in statements] == ["Deny"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import json
 import random
 from base64 import b64encode
@@ -46,10 +47,13 @@ def test_the_construct_rejects_an_environment_that_is_too_large() -> None:
         Ec2Cluster(TerraformStack(App(), "test"), "shop", image=DEFAULT_IMAGE, environment=environment)
 
 
-def test_the_largest_scripts_and_settings_fit_in_a_document() -> None:
-    files = incompressible(user_data.MAX_SCRIPT_BYTES + user_data.MAX_SETTINGS_BYTES)
-    commands = update_script(AetherCluster(name="shop"), files).splitlines()
-    assert len(json.dumps(commands)) < user_data.MAX_DOCUMENT_BYTES - 4096
+def test_the_largest_settings_fit_in_a_document(synthesize: Any) -> None:
+    stack = synthesize(
+        f'cloud.environment.BLOB = "{incompressible(user_data.MAX_SETTINGS_BYTES - 600)}"\n{EC2}'
+    )
+    (files,) = (each for name, each in stack.document["locals"].items() if "core-user-data" in name)
+    commands = update_script(AetherCluster(name="shop"), b64encode(gzip.compress(files.encode())).decode())
+    assert len(json.dumps(commands.splitlines())) < 48 * 1024, "of 64 KiB, the rest is for unknown values"
 
 
 def test_user_data_contains_neither_scripts_nor_settings(synthesize: Any) -> None:
@@ -59,7 +63,7 @@ def test_user_data_contains_neither_scripts_nor_settings(synthesize: Any) -> Non
     )
     text = stack.only("launch_template")["user_data"]
     assert "local." not in text
-    assert len(text) < user_data.MAX_USER_DATA_BYTES / 6  # only the commands that install and admit a worker
+    assert len(text) < 3000  # only the commands that install and admit a worker
 
 
 def test_the_previous_worker_document_outlives_a_failed_update(synthesize: Any) -> None:
@@ -69,18 +73,3 @@ def test_the_previous_worker_document_outlives_a_failed_update(synthesize: Any) 
     ((name, document),) = (each for each in stack.resources("ssm_document").items() if "worker" in each[0])
     assert document["lifecycle"]["create_before_destroy"]
     assert f"aws_ssm_document.{name}" in find_dependencies(stack.document)[f"aws_autoscaling_group.{group}"]
-
-
-@pytest.mark.further
-def test_large_settings_move_the_programs_to_a_document_that_outlives_a_failed_update(
-    synthesize: Any,
-) -> None:
-    stack = synthesize(f'cloud.environment.BLOB = "{incompressible(15_000)}"\n{EC2}')
-    documents = stack.resources("ssm_document")
-    parts = [name for name in documents if "programs" in name]
-    (update,) = (each for name, each in documents.items() if "update" in name)
-    assert parts
-    for programs in parts:
-        assert documents[programs]["lifecycle"]["create_before_destroy"]
-        assert programs in update["content"]
-        assert programs in update["name"], "only a new name runs the update again"

@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from attrs import define, field
+from botocore.exceptions import ClientError
 
 from aether_infra.aws.deployed.fargate.services import Services
 from aether_infra.aws.deployed.fargate.update import wait_until_may_stop, wait_until_rejoined
@@ -27,6 +28,8 @@ class Task:
     reason: str = ""
     exits_after: int = 0
     """How long the task keeps running after ECS has decided to stop it."""
+    log: tuple[str, ...] | None = ()
+    """The lines of its node; None if the gate may not read them."""
 
     def has_exited(self, now: int) -> bool:
         return self.stopped is not None and now >= self.stopped + self.exits_after
@@ -85,7 +88,7 @@ class Ecs:
 
     def wait(self, name: str, definition: str, **more: object) -> Any:
         event = {**more, "cluster": "cluster", "service": name, "task_definition": definition}
-        return wait_until_rejoined(event, Services("cluster", self, None), self, timeout_seconds=880)
+        return wait_until_rejoined(event, Services("cluster", self, None, self), self, timeout_seconds=880)
 
     def wait_before_rollout(self, **event: object) -> Any:
         current = {name: each[0]["taskDefinition"] for name, each in self.deployments.items()}
@@ -125,6 +128,18 @@ class Ecs:
         self.update(service)
         self.deployments[service][0]["taskDefinition"] = self.tasks[service][-1].definition = definition
 
+    def describe_task_definition(self, **_: str) -> dict[str, Any]:
+        options = {"awslogs-group": "/aether/shop", "awslogs-stream-prefix": "node"}
+        node = {"name": "aether", "logConfiguration": {"logDriver": "awslogs", "options": options}}
+        return {"taskDefinition": {"containerDefinitions": [node]}}
+
+    def get_log_events(self, **given: Any) -> dict[str, Any]:
+        tasks = (task for each in self.tasks.values() for task in each)
+        [log] = (task.log for task in tasks if given["logStreamName"] == f"node/aether/{task.arn}")
+        if log is None:
+            raise ClientError({"Error": {"Code": "AccessDeniedException"}}, "GetLogEvents")
+        return {"events": [{"message": line} for line in log[-given["limit"] :]]}
+
     def list_tasks(self, *, cluster: str, serviceName: str, desiredStatus: str) -> dict[str, Any]:  # noqa: N803
         del cluster
         tasks = [task for task in self.tasks[serviceName] if task.started <= self.now]
@@ -139,6 +154,7 @@ class Ecs:
         return {
             "tasks": [
                 {
+                    "taskArn": task.arn,
                     "taskDefinitionArn": task.definition,
                     "startedBy": task.deployment,
                     "lastStatus": "STOPPED" if task.has_exited(self.now) else "RUNNING",

@@ -170,8 +170,7 @@ class EmulatedPlatform:
             self._client("ec2").create_tags(Resources=[group], Tags=[{"Key": key, "Value": value}])
         if ids := re.findall(r"(?:start-instances .*? |Make sure that )(i-\w+)", message):
             self._client("ec2").start_instances(InstanceIds=ids)
-        # The provider itself reports an association that fails while it waits.
-        if found := re.search(r"(?i)because (.*?)(?:fix the cause|make sure)|SSM Association(.*)", message):
+        if found := re.search(r"(?i)because (.*?)(?:fix the cause|make sure)", message):
             faults = self.request()["faults"]
             self.request(faults={node: each for node, each in faults.items() if node not in found[0]})
         self._settle()

@@ -75,8 +75,10 @@ UNUSED_DEPENDENCIES = {
     "ssm:GetParameters": "Fargate has no launch template",
 }
 """Dependent actions in the Service Authorization Reference that the example does not need, each with the reason."""
-CALL = re.compile(r"call: ([\w-]+:\w+)|([A-Z]+) /[\w-]+-access-logs-\w+/?(?:\?([\w-]+)\S*)? HTTP")
-"""A call that the emulator logs, or a request for the access log bucket in the log of its web server."""
+CALL = re.compile(
+    r"call: ([\w-]+:\w+)|([A-Z]+) /[\w-]+-(?:access-logs|bundle)-\w+/?([\w/.-]*)(?:\?(\S*))? HTTP"
+)
+"""A call that the emulator logs, or a request for one of a stack's buckets in the log of its web server."""
 
 
 def read_calls(log: Path) -> list[str]:
@@ -84,7 +86,12 @@ def read_calls(log: Path) -> list[str]:
     return [call or _name_s3_call(*request) for call, *request in CALL.findall(log.read_text("utf-8"))]
 
 
-def _name_s3_call(method: str, part: str) -> str:
+def _name_s3_call(method: str, key: str, query: str) -> str:
+    names = [each.partition("=")[0] for each in query.split("&")]
+    if key:
+        parts = [part for name, part in (("versionId", "Version"), ("tagging", "Tagging")) if name in names]
+        return f"s3:{method.replace('HEAD', 'GET').title()}Object{''.join(parts)}"
+    part = "versions" if "versions" in names else names[0]
     regular = f"{method.title()}Bucket{part[:1].upper()}{part[1:]}"
     return f"s3:{BUCKET_ACTIONS.get(f'{method} {part}', regular)}"
 

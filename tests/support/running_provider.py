@@ -46,6 +46,8 @@ def run_aws_provider(
         wrapper: where to write an executable that runs the CLI with this provider.
     """
     (executable,) = package.glob("*/terraform-provider-aws*")
+    # Version 6 reads the tags of a bucket from <account>.<endpoint>, which does not resolve.
+    environment = {"HTTP_PROXY": environment.get("AWS_ENDPOINT_URL", ""), **environment}
     for directory in (stack, wrapper.parent):
         directory.mkdir(parents=True, exist_ok=True)
     with (

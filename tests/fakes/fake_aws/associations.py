@@ -32,6 +32,7 @@ class Association:
     settings: dict[str, Any]
     id: str = field(factory=lambda: str(uuid4()))
     started_at: float = field(factory=time.time)
+    command_id: str = ""
 
     @property
     def instance_id(self) -> str:
@@ -46,7 +47,8 @@ class Association:
 
     def run(self) -> None:
         self.started_at = time.time()
-        instances.update(self.ssm, self.settings["Name"], self.instance_id)
+        self.command_id = str(uuid4())
+        instances.run_update(self.ssm, self.settings["Name"], self.instance_id, self.command_id)
 
     def describe(self) -> ActionResult:
         versions = {"AssociationVersion": "1", "DocumentVersion": "$DEFAULT"}
@@ -127,6 +129,19 @@ def list_runs(self: Any) -> ActionResult:
     return ActionResult({"InstanceAssociationStatusInfos": [each.describe_run() for each in found]})
 
 
+def list_executions(self: Any) -> ActionResult:
+    """Source: /APIReference/API_DescribeAssociationExecutions.html."""
+    association = find(self)
+    last = {"ExecutionId": association.command_id, "CreatedTime": association.describe_run()["ExecutionDate"]}
+    return ActionResult({"AssociationExecutions": [last]})
+
+
+def list_execution_targets(self: Any) -> ActionResult:
+    """Source: /APIReference/API_DescribeAssociationExecutionTargets.html."""
+    source = {"OutputSourceId": find(self).command_id, "OutputSourceType": "RunCommand"}
+    return ActionResult({"AssociationExecutionTargets": [{"OutputSource": source}]})
+
+
 def install() -> None:
     """Add the operations to moto."""
     check = SimpleSystemManagerBackend._validate_resource_type_and_id  # noqa: SLF001
@@ -138,3 +153,5 @@ def install() -> None:
     Ssm.create_association, Ssm.update_association, Ssm.delete_association = create, update, delete
     Ssm.describe_association = lambda self: find(self).describe()
     Ssm.describe_instance_associations_status, Ssm.start_associations_once = list_runs, start
+    Ssm.describe_association_executions = list_executions
+    Ssm.describe_association_execution_targets = list_execution_targets

@@ -31,8 +31,10 @@ from moto.ecs.responses import EC2ContainerServiceResponse
 from moto.efs.exceptions import FileSystemNotFound
 from moto.efs.responses import EFSResponse
 from moto.elbv2.models import ELBv2Backend
+from moto.iam.access_control import IAMPolicy, PermissionResult
 from moto.moto_server.werkzeug_app import DomainDispatcherApplication, create_backend_app
 from moto.route53 import models as route53
+from moto.s3.models import FakeBucket
 from moto.s3.responses import S3Response
 from moto.servicediscovery.models import ServiceDiscoveryBackend
 from werkzeug.serving import run_simple
@@ -280,6 +282,22 @@ def remember_bucket_tags() -> None:
     S3Response._bucket_response_put = put_bucket  # noqa: SLF001
 
 
+def assume_tls() -> None:
+    """S3 ignores the conditions of a bucket policy, so one that denies plain HTTP denies everything.
+
+    The emulator's plain HTTP stands for the TLS with which the provider reaches AWS.
+    """
+
+    def get_permission(self: Any, action: str, resource: str) -> Any:
+        statements = json.loads(self.policy or "{}").get("Statement", [])
+        others = [each for each in statements if "aws:SecureTransport" not in str(each.get("Condition"))]
+        if not others:
+            return PermissionResult.NEUTRAL
+        return IAMPolicy(json.dumps({"Statement": others})).is_action_permitted(action, resource)
+
+    FakeBucket.get_permission = get_permission
+
+
 def allow_several_namespaces() -> None:
     """Cloud Map rejects a second namespace in a VPC. AWS rejects only a second private zone with the same name.
 
@@ -303,6 +321,7 @@ if __name__ == "__main__":
     gc.set_threshold(50_000, 20, 20)  # Every full collection visits all of moto's and botocore's models.
     threading.Thread(target=exit_with_parent, args=[os.getppid()], daemon=True).start()
     remember_bucket_tags()
+    assume_tls()
     remember_scaling_tags()
     remember_service_settings()
     remember_function_logging()

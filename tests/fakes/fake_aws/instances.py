@@ -88,8 +88,6 @@ def read_script(ssm: Any, document: str) -> str:
 def update(ssm: Any, document: str, instance_id: str) -> None:
     """Run an update document. As `update_machine.py` does, it restarts the node only if its files change."""
     script = read_script(ssm, document)
-    parts = [read_script(ssm, name) for name in re.findall(r"get-document .*?--name (\S+)", script)]
-    script += "\n" + "".join(each.removeprefix("# ") for each in parts)
     archives = re.findall(r"H4sI[\w+/=]+", script)
     files = "".join(gzip.decompress(b64decode(each)).decode() for each in archives)
     if instance_id in NODES and (NODES[instance_id].files == files or not NODES[instance_id].is_on):
@@ -108,6 +106,12 @@ def update_status(instance_id: str) -> str:
     """An update succeeds once its node has joined. Source: /userguide/monitor-commands.html."""
     node = NODES[instance_id]
     return "Pending" if node.is_starting else "Success" if node.is_up else "Failed"
+
+
+def run_update(ssm: Any, document: str, instance_id: str, command_id: str) -> None:
+    """Run an update document as a command."""
+    update(ssm, document, instance_id)
+    COMMANDS[command_id] = lambda: {"Status": update_status(instance_id), "StandardOutputContent": ""}
 
 
 def check(script: str, instance_id: str) -> dict[str, str]:
@@ -138,8 +142,7 @@ def send_command(self: Any) -> ActionResult:
         result = check(script, instance_id)
         COMMANDS[command_id] = lambda: result
     else:
-        update(ssm, document, instance_id)
-        COMMANDS[command_id] = lambda: {"Status": update_status(instance_id), "StandardOutputContent": ""}
+        run_update(ssm, document, instance_id, command_id)
     return ActionResult({"Command": {"CommandId": command_id}})
 
 

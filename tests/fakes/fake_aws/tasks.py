@@ -16,14 +16,17 @@ from attrs import define, field
 from moto.core.responses import ActionResult
 from moto.ecs.responses import EC2ContainerServiceResponse as Ecs
 from moto.elbv2.responses import ELBV2Response
+from moto.logs.models import logs_backends
 from moto.secretsmanager.models import secretsmanager_backends
 
+from fake_aws import bundles
 from fake_aws.faults import FAULTS
 
 START_SECONDS = float(os.environ.get("FAKE_AWS_START_SECONDS", "3"))
 """Time until a node is healthy, or has failed permanently. Set the variable to make nodes boot slowly."""
 MISSING = "missing"
 """An image whose name contains this word does not exist. All others do."""
+CANNOT_START = "aether-infra: the node cannot start: "
 RESTARTS = (
     "forceNewDeployment",
     "loadBalancers",
@@ -71,6 +74,11 @@ class Task:
         return bool(self.failure) and time.monotonic() > self.ready_at
 
     @property
+    def has_exited(self) -> bool:
+        """Whether its node has failed, so that only its log has the cause."""
+        return self.failed and self.failure.startswith(CANNOT_START)
+
+    @property
     def is_stopped(self) -> bool:
         return (
             self.is_replaced
@@ -98,6 +106,7 @@ class Task:
         healthy = self.runs and all(
             "healthCheck" in each for each in containers if each.get("essential", True)
         )
+        reason = "Essential container in task exited" if self.has_exited else self.failure
         return {
             "taskArn": self.arn,
             "clusterArn": self.service.cluster_arn,
@@ -112,12 +121,13 @@ class Task:
             "containers": [
                 {
                     "name": each["name"],
+                    "exitCode": 1 if self.has_exited and each["name"] == "aether" else None,
                     "runtimeId": f"{self.id}-1",
                     "networkInterfaces": [{"privateIpv4Address": self.address}],
                 }
                 for each in containers
             ],
-            "stoppedReason": (self.failure or "Stopped by the scheduler") if self.is_stopped else None,
+            "stoppedReason": (reason or "Stopped by the scheduler") if self.is_stopped else None,
         }
 
     def describe_deployment(self) -> dict[str, Any]:
@@ -181,7 +191,9 @@ def report_target_health() -> None:
 
 
 def find_failure(ecs: Any, definition: Any) -> str:
-    """A task fails if its image is missing, or a secret has no value. Secrets outside this account are ignored.
+    """A task fails if its image is missing, a secret has no value, or it cannot get its bundle.
+
+    Secrets outside this account are ignored.
 
     Sources: /AmazonECS/latest/developerguide/task_cannot_pull_image.html, and secrets-envvar-secrets-manager.html.
     """
@@ -193,7 +205,18 @@ def find_failure(ecs: Any, definition: Any) -> str:
             arn = ":".join(reference["valueFrom"].split(":")[:7])
             if ":secretsmanager:" in arn and arn in secrets and not secrets[arn].versions:
                 return f"{arn} has no value"
-    return ""
+    cause = bundles.find_failure(ecs.account_id, definition)
+    return cause and CANNOT_START + cause
+
+
+def log_failure(task: Task) -> None:
+    """Source: /AmazonECS/latest/developerguide/specify-log-config.html (the name of the stream)."""
+    node = task.definition.container_definitions[0]
+    options = node["logConfiguration"]["options"]
+    logs = logs_backends[task.ecs.account_id][task.ecs.region_name]
+    stream = (options["awslogs-group"], f"{options['awslogs-stream-prefix']}/{node['name']}/{task.id}")
+    logs.create_log_stream(*stream)
+    logs.put_log_events(*stream, [{"timestamp": int(1000 * time.time()), "message": task.failure}])
 
 
 def deploy(ecs: Any, service: Any, reason: str = "") -> None:
@@ -206,9 +229,10 @@ def deploy(ecs: Any, service: Any, reason: str = "") -> None:
             FAULTS.stop(service.name, find_up_nodes(), has_new_settings=definition is not task.definition)
             task.is_replaced = True
     subnets = (service.network_configuration or {}).get("awsvpcConfiguration", {}).get("subnets", ())
-    TASKS.append(
-        Task(ecs, service, definition, find_failure(ecs, definition), previous, reason, tuple(subnets))
-    )
+    task = Task(ecs, service, definition, find_failure(ecs, definition), previous, reason, tuple(subnets))
+    if task.failure.startswith(CANNOT_START):
+        log_failure(task)
+    TASKS.append(task)
 
 
 def roll_back(ecs: Any) -> None:

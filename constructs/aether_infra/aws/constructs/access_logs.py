@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Final
-
 from cdktf_cdktf_provider_aws.s3_bucket import S3Bucket
 from cdktf_cdktf_provider_aws.s3_bucket_lifecycle_configuration import (
     S3BucketLifecycleConfiguration,
@@ -17,15 +15,10 @@ from cdktf_cdktf_provider_aws.s3_bucket_public_access_block import S3BucketPubli
 from constructs import Construct
 
 from aether_infra.aws.constructs.account import account_id
-from aether_infra.aws.constructs.buckets import block_public_access, deny_plain_http
+from aether_infra.aws.constructs.buckets import block_public_access, deny_plain_http, shorten_bucket_name
 from aether_infra.aws.constructs.identity import Statement, policy_document
-from aether_infra.aws.constructs.ids import allowed_name
-from aether_infra.cluster.names import resource_name
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
 from aether_infra.terraform.protection import add_protection
-
-RESERVED_PREFIXES: Final = ("amzn-s3-demo-", "sthree-")
-"""Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrules.html (as of 2026-11)."""
 
 
 class AccessLogBucket(Construct):
@@ -53,7 +46,7 @@ class AccessLogBucket(Construct):
         self.bucket = S3Bucket(
             self,
             "Resource",
-            bucket_prefix=f"{resource_name(allowed_name(name, *RESERVED_PREFIXES), limit=36)}-",
+            bucket_prefix=f"{shorten_bucket_name(name, limit=36)}-",
             force_destroy=not protect,
         )
         # S3 would reject the deletion too, but only after Terraform has deleted the bucket policy.

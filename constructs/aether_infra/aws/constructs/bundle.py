@@ -13,14 +13,22 @@ from cdktf_cdktf_provider_aws.s3_object import S3Object
 from constructs import Construct
 
 from aether_infra.aws.constructs.account import dns_suffix, partition, region
-from aether_infra.aws.constructs.buckets import block_public_access, deny_plain_http
+from aether_infra.aws.constructs.buckets import block_public_access, deny_plain_http, shorten_bucket_name
 from aether_infra.aws.constructs.identity import ServiceRole, Statement, policy_document
 from aether_infra.aws.formats import BUNDLE_BUCKET
-from aether_infra.cluster.names import resource_name
 from aether_infra.terraform.arguments import find_value_problems
 from aether_infra.terraform.builtin import resource_address
 from aether_infra.terraform.bundle import read_bundle_base64
 
+OBJECT_ACTIONS: Final = (
+    "s3:DeleteObject",
+    "s3:DeleteObjectVersion",
+    "s3:GetObject",
+    "s3:GetObjectTagging",
+    "s3:PutObject",
+    "s3:PutObjectTagging",
+)
+"""What the provider calls to manage the object."""
 DELETE_LAST: Final = TerraformResourceLifecycle(create_before_destroy=True)
 """Terraform deletes such a resource only after it has updated the nodes that used it."""
 
@@ -40,6 +48,7 @@ class StoredBundle(Construct):
         key: the key of the object.
         read_statement: the reader's permission.
         prerequisites: what must exist before a node starts, besides the reader's policies.
+        deployer_statements: what the deploying principal needs in an existing bucket.
     """
 
     def __init__(
@@ -48,9 +57,14 @@ class StoredBundle(Construct):
         super().__init__(scope, id_)
         self._prefix = f"aether-bundles/{name}/"
         self.prerequisites: list[TerraformResource] = []
+        self.deployer_statements: list[Statement] = []
         if bucket:
             arn = f"arn:{partition(self)}:s3:::{bucket}"
             object_ = self._add_object(bucket, _require_versioning())
+            self.deployer_statements = [
+                Statement("ListBundles", ["s3:ListBucket", "s3:ListBucketVersions"], [arn]),
+                Statement("StoreBundles", OBJECT_ACTIONS, [f"{arn}/{self._prefix}*"]),
+            ]
         else:
             created = self._add_bucket(name)
             arn = created.arn
@@ -78,7 +92,7 @@ class StoredBundle(Construct):
         bucket = S3Bucket(
             self,
             "Resource",
-            bucket_prefix=f"{resource_name(f'aether-{name}', limit=29)}-bundle-",
+            bucket_prefix=f"{shorten_bucket_name(name, limit=29)}-bundle-",
             force_destroy=True,
             lifecycle=DELETE_LAST,
         )
@@ -103,10 +117,12 @@ class StoredBundle(Construct):
             content_base64=read_bundle_base64(self),
             # With a bucket's default KMS key, the nodes would need permission to use that key.
             server_side_encryption="AES256",
-            # An object can have only ten tags.
+            # An object can have only ten tags. The review takes any update for a new version, so those of an Aspect stay.
             override_provider={"default_tags": {"tags": {}}},
             lifecycle=TerraformResourceLifecycle(
-                create_before_destroy=True, ignore_changes=["key"], postcondition=list(conditions) or None
+                create_before_destroy=True,
+                ignore_changes=["key", "tags"],
+                postcondition=list(conditions) or None,
             ),
         )
 

@@ -70,7 +70,13 @@ TAGGED_ACTIONS: Final = (
     "ssm:UpdateInstanceInformation",
 )
 """Those of its actions that apply to a document, an association or an instance."""
-WITHOUT_INSTANCE: Final = ("ssm:DescribeDocument", "ssm:GetDocument", "ssm:StartAssociationsOnce")
+READ_EXECUTIONS: Final = ("ssm:DescribeAssociationExecutionTargets", "ssm:DescribeAssociationExecutions")
+WITHOUT_INSTANCE: Final = (
+    *READ_EXECUTIONS,
+    "ssm:DescribeDocument",
+    "ssm:GetDocument",
+    "ssm:StartAssociationsOnce",
+)
 """Actions that never apply to an instance."""
 
 
@@ -166,7 +172,6 @@ class Rollout:
             "joined",
             name=self._document.name,
             targets=[SsmAssociationTargets(key="InstanceIds", values=[instance.id])],
-            wait_for_success_timeout_seconds=UPDATE_SECONDS,
             lifecycle=TerraformResourceLifecycle(replace_triggered_by=restart_attributes(instance)),
             depends_on=[attachment],
         )
@@ -223,6 +228,7 @@ def _add_gate(scope: Construct, name: str, logs: Logs) -> LambdaFunction:
     role = ServiceRole(scope, "role", name=f"{name}-rollout", service="lambda.amazonaws.com")
     actions = [
         "ec2:DescribeInstances",
+        *READ_EXECUTIONS,
         "ssm:DescribeInstanceAssociationsStatus",
         "ssm:GetCommandInvocation",
         "ssm:StartAssociationsOnce",
@@ -239,7 +245,12 @@ def _add_gate(scope: Construct, name: str, logs: Logs) -> LambdaFunction:
         _deny_other_clusters(
             scope,
             name,
-            ["ssm:DescribeInstanceAssociationsStatus", "ssm:SendCommand", "ssm:StartAssociationsOnce"],
+            [
+                *READ_EXECUTIONS,
+                "ssm:DescribeInstanceAssociationsStatus",
+                "ssm:SendCommand",
+                "ssm:StartAssociationsOnce",
+            ],
         ),
     ]
     role.add_policy("wait-for-core-nodes", [*statements, *logs.write_statements])

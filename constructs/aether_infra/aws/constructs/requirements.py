@@ -11,6 +11,7 @@ from cdktf import TerraformResource, Token
 from constructs import Construct
 
 from aether_infra.aws.config import AwsConfig
+from aether_infra.aws.constructs.bundle import StoredBundle
 from aether_infra.aws.constructs.dns_role import list_trust_statements, list_zone_statements
 from aether_infra.aws.constructs.identity import RoleNeeds, ServiceRole, Statement
 from aether_infra.aws.constructs.requirement_values import Values
@@ -167,11 +168,17 @@ class _Writer:
         }
 
     def describe_deployer(self, dns_role: str | None) -> Document | None:
-        """The policy that lets the deploying principal hand the roles to their services, and assume the DNS role."""
+        """The policy that lets the deploying principal pass the roles, assume the DNS role, and use an existing bucket."""
         arns = list(dict.fromkeys(map(self._name_role, self._roles)))
         statements = [{"Sid": "PassRoles", **_allow("iam:PassRole", arns)}] if arns else []
         if dns_role:
             statements.append({"Sid": "AssumeDnsRole", **_allow("sts:AssumeRole", [dns_role])})
+        for bundle in (each for each in self._scope.node.find_all() if isinstance(each, StoredBundle)):
+            for each in bundle.deployer_statements:
+                resources = list(map(self.values.describe, each.resources))
+                statements.append(
+                    {"Sid": each.sid, "Effect": "Allow", "Action": list(each.actions), "Resource": resources}
+                )
         return _policy(statements) if statements else None
 
     def _name_role(self, name: str) -> str:

@@ -78,7 +78,8 @@ class RolloutGate(Construct):
             "UpdateCoreNodes", SERVICE_ACTIONS, [f"{services}/*/{each}" for each in patterns], [in_cluster]
         )
         describe = Statement("DescribeCoreNodes", UNSCOPED_ACTIONS, ["*"])
-        self.role.add_policy("read-core-nodes", [read, update, describe, *logs.write_statements])
+        read_logs = Statement("ReadNodeLogs", ["logs:GetLogEvents"], [f"{logs.log_group.arn}:*"])
+        self.role.add_policy("read-core-nodes", [read, update, describe, read_logs, *logs.write_statements])
         self.function = add_function(
             self,
             "rollout_gate",

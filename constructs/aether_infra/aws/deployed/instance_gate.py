@@ -3,17 +3,18 @@
 Before a node is updated, it waits until that node may stop, and updates the nodes that are down first.
 
 Afterwards, it waits until the node's SSM association has succeeded. The provider's own wait returns immediately if the
-instance has not registered with Systems Manager yet, and it does not wait for updates at all.
-Source: https://github.com/hashicorp/terraform-provider-aws/issues/31175
+instance has not registered with Systems Manager yet, does not wait for updates at all, and does not say why a run
+failed. Source: https://github.com/hashicorp/terraform-provider-aws/issues/31175
 """
 
 from __future__ import annotations
 
+import re
 import time
 from typing import Any
 
 import boto3  # type: ignore[import-untyped]
-from botocore.exceptions import ClientError  # type: ignore[import-untyped]
+from botocore.exceptions import BotoCoreError, ClientError  # type: ignore[import-untyped]
 
 from aether_infra.cluster.quorum import DOWN, blocking_nodes
 
@@ -57,6 +58,12 @@ def advise_fix(instance: str) -> str:
     )
 
 
+def quote_start_failure(result: Any) -> str:
+    """The line with which an update has said that its node cannot start, as the suffix of a sentence."""
+    lines = re.findall("aether-infra: (the node cannot start: .*)", result.get("StandardErrorContent", ""))
+    return f': "{lines[-1]}"' if lines else ""
+
+
 class Gate:
     """One invocation of the function."""
 
@@ -75,12 +82,13 @@ class Gate:
             self.call(self.ssm.start_associations_once, AssociationIds=[self.event["association"]])
         while run.get("Status") != "Success":
             if run.get("Status") == "Failed" and run != first:
-                raise self.stop(f"{self.node} has not joined the cluster. {advise_fix(instance)}")
+                line = quote_start_failure(self.read_association_result())
+                raise self.stop(f"{self.node} has not joined the cluster{line}. {advise_fix(instance)}")
             if time.monotonic() > self.deadline:
                 state = run.get("Status", "not registered with Systems Manager")
                 raise TimeoutError(
                     f"{self.node} has not joined the cluster yet ({state}). Make sure that {instance} is running, "
-                    "and apply again to keep waiting."
+                    "see `journalctl --unit aether` there, and apply again to keep waiting."
                 )
             time.sleep(POLL_SECONDS)
             run = self.find_association_run()
@@ -90,6 +98,21 @@ class Gate:
         found = self.call(self.ssm.describe_instance_associations_status, InstanceId=self.event["instance"])
         runs = found["InstanceAssociationStatusInfos"] if found else ()
         return next((each for each in runs if each["AssociationId"] == self.event["association"]), {})
+
+    def read_association_result(self) -> Any:
+        """The result of the association's last command; empty if it cannot be read."""
+        association = {"AssociationId": self.event["association"]}
+        try:
+            executions = self.ssm.describe_association_executions(**association)["AssociationExecutions"]
+            last = max(executions, key=lambda each: each["CreatedTime"])
+            found = self.ssm.describe_association_execution_targets(
+                **association, ExecutionId=last["ExecutionId"]
+            )
+            command = found["AssociationExecutionTargets"][0]["OutputSource"]["OutputSourceId"]
+            return self.ssm.get_command_invocation(CommandId=command, InstanceId=self.event["instance"])
+        except (BotoCoreError, ClientError, LookupError, ValueError) as error:
+            print(error)  # noqa: T201 - Lambda writes it to the log
+            return {}
 
     def wait_until_may_stop(self) -> None:
         """Return once the node may stop, and update the nodes that are in its way."""
@@ -143,8 +166,9 @@ class Gate:
                 f"{node} is down. Its instance does not respond: run `{command}`, and apply again."
             )
         if result["Status"] != "Success":
+            line = quote_start_failure(result)
             raise self.stop(
-                f"{node} is down. It was updated first, and has not joined the cluster. {advise_fix(id_)}"
+                f"{node} is down. It was updated first, and has not joined the cluster{line}. {advise_fix(id_)}"
             )
 
     def find_instance(self, node: str) -> Any:

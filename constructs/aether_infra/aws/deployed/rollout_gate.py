@@ -45,8 +45,9 @@ def handler(
     timeout_seconds = context.get_remaining_time_in_millis() / 1000 - MARGIN_SECONDS
     ecs = boto3.client("ecs", config=config)
     elb = boto3.client("elbv2", config=config)
+    logs = boto3.client("logs", config=config)
     if "source" not in event:
-        services = Services(event["cluster"], ecs, elb)
+        services = Services(event["cluster"], ecs, elb, logs)
         if "service" in event:
             return wait_until_rejoined(event, services, time, timeout_seconds)
         return wait_until_may_stop(event, services, time, timeout_seconds)
@@ -55,7 +56,7 @@ def handler(
     if event["source"] == "aws.ecs":
         resume_service(event, nodes["core_services"], services, time)
         return None
-    notice = backdate_notice(event, boto3.client("logs", config=config), context.log_group_name)
+    notice = backdate_notice(event, logs, context.log_group_name)
     if replace_oldest_task(notice, nodes["core_services"], services, time, timeout_seconds):
         # Replacing all nodes takes longer than one invocation may run.
         boto3.client("lambda").invoke(

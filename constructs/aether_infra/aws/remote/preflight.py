@@ -47,6 +47,7 @@ TAGGED_SOURCES: Final = {
 }
 """Data sources that list resources by tag, each with a label, its tag argument and its result attribute. The tagging
 API is unsuitable because it also lists deleted resources."""
+STORE_BUNDLE: Final = "s3:CreateBucket s3:PutBucketVersioning s3:PutObject"
 
 
 class AwsPreflight(Preflight[AwsConfig]):
@@ -75,9 +76,9 @@ class AwsPreflight(Preflight[AwsConfig]):
     permissions: ClassVar = {
         "always": "iam:CreateRole iam:PassRole iam:CreateServiceLinkedRole ec2:CreateSecurityGroup "
         "ecr:CreateRepository logs:CreateLogGroup",
-        "ec2": "ec2:RunInstances lambda:CreateFunction secretsmanager:CreateSecret",
+        "ec2": f"ec2:RunInstances lambda:CreateFunction secretsmanager:CreateSecret {STORE_BUNDLE}",
         "eks": "eks:CreateCluster",
-        "fargate": "ecs:CreateService lambda:CreateFunction secretsmanager:CreateSecret",
+        "fargate": f"ecs:CreateService lambda:CreateFunction secretsmanager:CreateSecret {STORE_BUNDLE}",
     }
 
     @cached_property
@@ -116,6 +117,8 @@ class AwsPreflight(Preflight[AwsConfig]):
             "iam:CreateRole": section.has_keys_for(section.role_keys),
             "ec2:CreateSecurityGroup": section.has_keys_for(section.group_keys),
             "ecr:CreateRepository": section.ecr_repository_arn,
+            "s3:CreateBucket": section.bundle_bucket,
+            "s3:PutBucketVersioning": section.bundle_bucket,
         }
         needed = [each for each in super().needed_permissions() if not existing.get(each)]
         return [*needed, "elasticloadbalancing:CreateRule"] if section.shares_load_balancer else needed

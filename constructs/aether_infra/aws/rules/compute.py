@@ -6,7 +6,6 @@ import json
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
-from aether_infra.aws.limits import TASK_BYTES
 from aether_infra.aws.relocation import RELOCATION_WARNING, find_relocation_problems
 from aether_infra.aws.sizes import MAX_TASK_CPU, find_memory_problems, is_arm, smallest_task
 from aether_infra.aws.user_data import describe_oversized_settings
@@ -21,9 +20,8 @@ MAX_FARGATE_CHECK_SECONDS: Final = 60
 """Maximum timeout of a container health check. Source:
 https://docs.aws.amazon.com/AmazonECS/latest/APIReference/API_HealthCheck.html (as of 2026-11)."""
 
-MAX_TASK_DEFINITION_BYTES: Final = TASK_BYTES.maximum
-TASK_DEFINITION_BASE_BYTES: Final = 2700
-"""The least that a core node's task definition needs besides the user's values."""
+MAX_TASK_SETTINGS_BYTES: Final = 56 * 1024
+"""The part of a task definition that is for the user's values. The rest is for the node's command and our variables."""
 
 
 @rule
@@ -73,10 +71,10 @@ def _check_task_definition(aws: AwsConfig) -> Iterator[Problem]:
     variables = [{"name": name, "value": value} for name, value in cloud.configured_variables.items()]
     secrets = [{"name": name, "valueFrom": arn_} for name, arn_ in aws.secrets.items()]
     size = _json_bytes([aws.config.settings, variables, secrets, cloud.java_opts, cloud.command])
-    if size > (room := MAX_TASK_DEFINITION_BYTES - TASK_DEFINITION_BASE_BYTES):
+    if size > MAX_TASK_SETTINGS_BYTES:
         message = (
             f"the nodes' settings, environment and secret references take {size} bytes, "
-            f"but a Fargate task definition has room for {room}"
+            f"but a Fargate task definition has room for {MAX_TASK_SETTINGS_BYTES}"
         )
         yield Problem("", message, "move long values to [cloud.secrets] or into the image")
 

@@ -44,6 +44,7 @@ class Container(TypedDict):
 
 
 class Task(TypedDict):
+    taskArn: str
     taskDefinitionArn: str
     lastStatus: str
     createdAt: datetime
@@ -54,9 +55,15 @@ class Task(TypedDict):
     stoppedReason: NotRequired[str]
 
 
+class LogConfiguration(TypedDict):
+    logDriver: str
+    options: NotRequired[dict[str, str]]
+
+
 class ContainerDefinition(TypedDict):
     name: str
     environment: list[dict[Literal["name", "value"], str]]
+    logConfiguration: NotRequired[LogConfiguration]
 
 
 class TaskDefinition(TypedDict):
@@ -114,6 +121,10 @@ class LogsClient(Protocol):
     ) -> dict[Literal["logStreams"], list[LogStream]]: ...
 
     def create_log_stream(self, *, logGroupName: str, logStreamName: str) -> object: ...
+
+    def get_log_events(
+        self, *, logGroupName: str, logStreamName: str, limit: int
+    ) -> dict[Literal["events"], list[dict[Literal["message"], str]]]: ...
 
 
 @final

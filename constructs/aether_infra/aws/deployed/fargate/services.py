@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final, Literal, Unpack
 
-from botocore.exceptions import ClientError  # type: ignore[import-untyped]
+from botocore.exceptions import BotoCoreError, ClientError  # type: ignore[import-untyped]
 
 from aether_infra.aws.deployed.fargate.api import (
+    ContainerDefinition,
     Deployment,
     EcsClient,
     ElbClient,
+    LogsClient,
     Service,
     ServiceChanges,
     Target,
@@ -18,6 +21,9 @@ from aether_infra.aws.deployed.fargate.api import (
 from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP
 
 SMALLEST_CLUSTER: Final = 3
+NODE: Final = "aether"
+"""Name of the node's container."""
+LAST_LINES: Final = 50
 
 
 class Services:
@@ -28,10 +34,11 @@ class Services:
         outside_zones: the services that `observe` has found in a zone that their load balancer does not use.
     """
 
-    def __init__(self, cluster: str, ecs: EcsClient, elb: ElbClient) -> None:
+    def __init__(self, cluster: str, ecs: EcsClient, elb: ElbClient, logs: LogsClient | None = None) -> None:
         self.cluster = cluster
         self.ecs = ecs
         self.elb = elb
+        self.logs = logs
         self.outside_zones: set[str] = set()
 
     def find(self, names: list[str]) -> dict[str, Service]:
@@ -99,10 +106,35 @@ class Services:
 
     def read_cluster_size(self, deployment: Deployment) -> int:
         """The number of core nodes that a deployment's node expects."""
-        found = self.ecs.describe_task_definition(taskDefinition=deployment["taskDefinition"])
-        containers = found["taskDefinition"]["containerDefinitions"]
-        (node,) = (each for each in containers if each["name"] == "aether")
+        node = self._read_node(deployment["taskDefinition"])
         return next(int(each["value"]) for each in node["environment"] if each["name"] == "CORE_MAX")
+
+    def read_start_failure(self, task: Task) -> str:
+        """The line with which a task's node has exited because it cannot start; empty if none can be read."""
+        if not self.logs or not any(
+            each["name"] == NODE and each.get("exitCode") == 1 for each in task["containers"]
+        ):
+            return ""
+        try:
+            configuration = self._read_node(task["taskDefinitionArn"]).get("logConfiguration")
+            if not configuration or configuration["logDriver"] != "awslogs":
+                return ""
+            options = configuration["options"]
+            stream = f"{options['awslogs-stream-prefix']}/{NODE}/{task['taskArn'].rpartition('/')[2]}"
+            # It returns the end of the stream.
+            events = self.logs.get_log_events(
+                logGroupName=options["awslogs-group"], logStreamName=stream, limit=LAST_LINES
+            )["events"]
+        except (BotoCoreError, ClientError) as error:
+            print(error)  # noqa: T201 - Lambda writes it to the log
+            return ""
+        log = "\n".join(each["message"] for each in events)
+        return "".join(re.findall("aether-infra: (the node cannot start: .*)", log)[-1:]).rstrip(".")
+
+    def _read_node(self, task_definition: str) -> ContainerDefinition:
+        found = self.ecs.describe_task_definition(taskDefinition=task_definition)
+        (node,) = (each for each in found["taskDefinition"]["containerDefinitions"] if each["name"] == NODE)
+        return node
 
 
 def find_primary(service: Service | None) -> Deployment | None:

@@ -104,6 +104,7 @@ class Gate:
         self.how_to_override = how_to_override
         self.deployed_at: dict[str, float] = {}
         self.down_since: dict[str, float] = {}
+        self.earlier_tasks: dict[str, set[str]] = {}
         self.started_at = clock.monotonic()
 
     def poll(self, check: Callable[[], str]) -> None:
@@ -199,7 +200,7 @@ class Gate:
         running = self.services.find_tasks(name, "RUNNING")
         stopped = self.services.find_tasks(name, "STOPPED")
         if has_failed(primary) or primary["taskDefinition"] != definition:
-            cause = primary.get("rolloutStateReason", "") + last_stop(stopped, definition)
+            cause = primary.get("rolloutStateReason", "") + self.last_stop(stopped, definition)
             if has_failed(primary):
                 raise self.stop(f"the deployment of {name} failed: {cause}", NEXT_STEP)
             return f"{name} does not run {definition}: {cause}"
@@ -208,11 +209,35 @@ class Gate:
         new = [task for task in running if task not in old]
         if not old and any(map(is_healthy, new)):
             return ""
+        self.reject_failed_start(name, [task for task in stopped if task.get("startedBy") == primary["id"]])
         status = ", ".join(f"{task['lastStatus']} and {task.get('healthStatus', 'UNKNOWN')}" for task in new)
         return (
             f"{name} has not rejoined the cluster: its new task is {status or 'missing'}, "
-            f"{len(old)} old tasks are left{last_stop(stopped)}"
+            f"{len(old)} old tasks are left{self.last_stop(stopped)}"
         )
+
+    def reject_failed_start(self, name: str, stopped: list[Task]) -> None:
+        """Stop once a node says that it cannot start. Earlier tasks do not count, because the cause may be fixed."""
+        earlier = self.earlier_tasks.setdefault(name, {task["taskArn"] for task in stopped})
+        for task in stopped:
+            if task["taskArn"] not in earlier and (line := self.services.read_start_failure(task)):
+                raise self.stop(f'{name} has exited with "{line}"', NEXT_STEP)
+
+    def last_stop(self, stopped: list[Task], task_definition: str = "") -> str:
+        """Why the last task stopped, formatted as the suffix of a message."""
+        tasks = [task for task in stopped if task_definition in {"", task["taskDefinitionArn"]}]
+        if not tasks:
+            return ""
+        task = max(tasks, key=lambda task: str(task.get("stoppingAt", "")))
+        causes = [task.get("stoppedReason", "unknown reason")]
+        causes += [
+            f"{each['name']} exited with status {each['exitCode']}"
+            for each in task.get("containers", [])
+            if each.get("exitCode")
+        ]
+        if line := self.services.read_start_failure(task):
+            causes.append(f'"{line}"')
+        return f"; the last task stopped: {', '.join(causes)}"
 
     def deploy(self, service: Service, primary: Deployment, definition: str, *, force: bool = False) -> bool:
         """Start a task unless ECS is doing so, and return whether it was needed. A failed deployment launches none."""
@@ -239,17 +264,3 @@ def has_failed(deployment: Deployment) -> bool:
     """Whether the circuit breaker has stopped a service's newest deployment, or started it as a rollback."""
     is_rollback = "rolling back" in deployment.get("rolloutStateReason", "")
     return deployment.get("rolloutState") == "FAILED" or is_rollback
-
-
-def last_stop(stopped: list[Task], task_definition: str = "") -> str:
-    """Why the last task stopped, formatted as the suffix of a message."""
-    tasks = [task for task in stopped if task_definition in {"", task["taskDefinitionArn"]}]
-    if not tasks:
-        return ""
-    task = max(tasks, key=lambda task: str(task.get("stoppingAt", "")))
-    exits = [
-        f"{each['name']} exited with status {each['exitCode']}"
-        for each in task.get("containers", [])
-        if each.get("exitCode")
-    ]
-    return f"; the last task stopped: {', '.join([task.get('stoppedReason', 'unknown reason'), *exits])}"
