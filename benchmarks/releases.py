@@ -8,10 +8,9 @@ from collections.abc import Mapping, Sequence
 from itertools import count
 from pathlib import Path
 from statistics import median
-from tempfile import TemporaryDirectory
 from typing import Any
 
-from attrs import asdict, evolve
+from attrs import asdict
 from host_speed import print_host_speed
 from rig.cluster import Setup
 from rig.launch import Call, create_parser, launch, print_header, print_row
@@ -20,7 +19,7 @@ from rig.releases_cluster import SETTINGS, Change
 from rig.shop import build_release, version_of
 
 # isort: split
-from previous_release import COMMITS, extract_release
+from released_stack import RELEASE
 
 ROUND = ("update", "update", "rollback", "update", "broken update", "update")
 MAX_FAILURES = 1 / 10_000
@@ -45,7 +44,11 @@ def parse_options() -> argparse.Namespace:
     add("--rate", type=float, default=30, help="requests per second (default: %(default)s)")
     add("--after-seconds", type=int, default=0, help="traffic after the changes (default: %(default)s)")
     add("--control", action="store_true", help="run without the repairs, and so without repacking")
-    add("--release", choices=COMMITS, help="run the nodes and the CLI of this release, from the Git history")
+    add(
+        "--released",
+        action="store_true",
+        help=f"run the nodes and the CLI of {RELEASE}, from the Git history",
+    )
     add("--updates-only", action="store_true", help="leave out the rollbacks and the broken updates")
     add("--build-only", action="store_true", help="only fill the cache of builds, below --logs")
     options = parser.parse_args()
@@ -135,16 +138,12 @@ def main() -> None:
         "garbage_collector": "g1",
         "repairs": not options.control,
     }
-    setup = Setup("ours", options.vcpus, has_workers=True, cluster=cluster)
-    with TemporaryDirectory() as checkout:
-        if options.release:
-            extract_release(options.release, Path(checkout), "constructs")
-            setup = evolve(setup, package=f"{checkout}/constructs")
-        with launch("releases_cluster", options, setup) as call:
-            call("begin", first=asdict(first), workers=options.workers, rate=options.rate)
-            surprises = run_changes(call, changes)
-            time.sleep(options.after_seconds)
-            totals = call("finish")
+    setup = Setup("ours", options.vcpus, has_workers=True, cluster=cluster, is_released=options.released)
+    with launch("releases_cluster", options, setup) as call:
+        call("begin", first=asdict(first), workers=options.workers, rate=options.rate)
+        surprises = run_changes(call, changes)
+        time.sleep(options.after_seconds)
+        totals = call("finish")
     print(f"Failed requests: {describe_failures(totals)}. Requests that ran twice: {totals['repeated']}")
     print(f"Restarts: {totals['restarts']}. Unexpected outcomes: {surprises}")
     print(f"Different writes with one id, as logged by the core nodes: {totals['collisions']}")

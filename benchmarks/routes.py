@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import gzip
 import os
 import sys
 from collections import defaultdict
@@ -20,10 +19,10 @@ from rig.load import closed_loop
 
 from aether_infra.applications.declared_routes import DeclaredRoute
 from aether_infra.cli.main import run
-from aether_infra.cluster.java import read_repair_agent, read_web_repairs
 
 # isort: split
 from random_routes import build_slices
+from repair_options import load_repairs
 from single_node import KEY, run_node
 
 ROUTES = [
@@ -44,13 +43,9 @@ OPTIMIZING_COMPILER = "-XX:TieredStopAtLevel=4"
 def serve(directory: Path, jars: Sequence[Path], *, has_web_repairs: bool) -> Iterator[str]:
     """Run a node with the routes, and yield its applications' URL."""
     directory.mkdir()
-    (directory / "repairs.jar").write_bytes(gzip.decompress(read_repair_agent()))
-    if has_web_repairs:
-        (directory / "web-repairs.jar").write_bytes(gzip.decompress(read_web_repairs()))
+    agent = load_repairs(directory, without="" if has_web_repairs else "web,service")
     (directory / "blueprint.toml").write_text(BLUEPRINT, "utf-8")
-    with run_node(directory, OPTIMIZING_COMPILER, "-javaagent:repairs.jar=repairs.txt") as node:
-        if ("web: applied" in (directory / "repairs.txt").read_text("utf-8")) != has_web_repairs:
-            sys.exit("The web repairs do not fit this JAR.")
+    with run_node(directory, OPTIMIZING_COMPILER, agent) as node:
         with patch.dict(os.environ, AETHER_API_KEY=KEY):
             if run(["app", "deploy", *map(str, jars), str(directory / "blueprint.toml"), "--url", node.url]):
                 sys.exit("The routes cannot be deployed.")

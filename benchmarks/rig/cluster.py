@@ -17,7 +17,6 @@ from local_cluster import Cluster, Node, log, run
 from real_cluster import deploy_with_cli
 from stacks import SECRETS, SMALL_HEAP, NodeDefinition
 
-from rig import ROOT
 from rig.application import LIGHT_PATH, build_application
 from rig.cpu import CpuGroup
 
@@ -50,8 +49,8 @@ class Setup:
     has_workers: bool = False
     cluster: dict[str, Any] = field(factory=dict)
     """Further fields of `AetherCluster`."""
-    package: str = str(ROOT / "constructs")
-    """The directory with the release of Aether Infra that writes the stack."""
+    is_released: bool = False
+    """Whether the nodes and the CLI are those of the release in `released_stack.py`."""
 
     @property
     def title(self) -> str:

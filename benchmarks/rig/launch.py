@@ -14,8 +14,11 @@ from pathlib import Path
 from typing import Any
 
 from attrs import asdict
+from cluster_scenarios import write_stack
+from released_stack import write_released_stack
 
 from aether_infra import HealthCheck
+from aether_infra.aws import FargateCluster
 from rig import ROOT
 from rig.cluster import Setup
 from rig.cpu import CpuGroup, temporary_groups
@@ -60,12 +63,15 @@ def launch(module: str, options: argparse.Namespace, setup: Setup) -> Iterator[C
     print(f"Starting a cluster: see {timeline}", file=sys.stderr)
     timeout_seconds = min(HealthCheck().timeout_seconds, options.check_seconds - 1)
     health = {"interval_seconds": options.check_seconds, "timeout_seconds": timeout_seconds}
-    settings = {"health": health, "max_concurrent_requests": setup.limit}
+    settings = {"max_concurrent_requests": setup.limit}
     if setup.has_workers:
         settings |= {"worker_mode": "standalone", "max_nodes": 10}
     stack = logs / "stack.json"
-    writer = ["env", f"PYTHONPATH={ROOT}/benchmarks:{setup.package}", sys.executable, "-m", "rig.stack"]
-    subprocess.run([*writer, stack, json.dumps(settings | setup.cluster)], check=True, timeout=600)
+    settings |= setup.cluster
+    if setup.is_released:
+        write_released_stack(stack, health=health, **settings)
+    else:
+        write_stack(FargateCluster, stack, health=HealthCheck(**health), **settings)
     (logs / "setup.json").write_text(json.dumps(asdict(setup)), "utf-8")
 
     def call(method: str, **arguments: Any) -> Any:

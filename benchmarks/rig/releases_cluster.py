@@ -90,7 +90,8 @@ class ReleasesCluster(BenchmarkCluster):
         """Run a `Change`. Return the seconds of each step, and what was unexpected."""
         log(f"{kind} at {time.strftime('%X')}")
         module = "aether_infra.cli" if self.setup.cluster["repairs"] else "rig.unlimited_cli"
-        program = ["env", f"PYTHONPATH={ROOT}/benchmarks:{self.setup.package}", sys.executable, "-m", module]
+        checkout = self.options.logs if self.setup.is_released else ROOT
+        program = ["env", f"PYTHONPATH={ROOT}/benchmarks:{checkout}/constructs", sys.executable, "-m", module]
         done = run_timed(self.nodes[0], [*program, "app", *arguments])
         seconds = done.seconds
         if done.exit_code != int(kind == "broken update"):

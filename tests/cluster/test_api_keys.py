@@ -8,9 +8,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from prerequisites import require_linux
+from supervisor_files import read_source
 
 from aether_infra.cluster.api_keys import (
-    JOIN_SCRIPT,
     ApiKeyError,
     Permission,
     format_api_key,
@@ -27,7 +27,7 @@ LIST = generated_values(operator_key="operators", service_key="own", cluster_key
 def node_keys(**variables: str) -> dict[str, Permission]:
     """The keys that a node accepts, with their roles."""
     require_linux()
-    script = f'set -eu\n{JOIN_SCRIPT}printf %s "$AETHER_API_KEYS"'
+    script = f'set -eu\n{read_source("join-keys.sh")}printf %s "$AETHER_API_KEYS"'
     listed = subprocess.run(
         ["sh", "-c", script], env=variables, capture_output=True, text=True, check=True, timeout=10
     ).stdout

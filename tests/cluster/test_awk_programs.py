@@ -1,19 +1,17 @@
-"""Each awk program of the supervisor, run from its files and as the nodes get it, with every awk of an image."""
+"""Each awk program of the supervisor, as the nodes get it, with every awk of an image."""
 
 from __future__ import annotations
 
 import os
 import shutil
 import subprocess
+from pathlib import PurePosixPath
 
 import pytest
 from attrs import field, frozen
+from supervisor_files import read_sources, write_confined_supervisor
 
-from aether_infra.cluster.scripts import strip_comments
-from aether_infra.cluster.supervisor import list_sources
-from aether_infra.cluster.supervisor.protocol_variables import CONSTANTS, render_awk
-
-PROGRAMS = {path.stem: path for path in list_sources().values() if path.suffix == ".awk"}
+PROGRAMS = {PurePosixPath(path).stem: path for path in read_sources() if path.endswith(".awk")}
 
 
 @frozen
@@ -252,24 +250,22 @@ EXAMPLES = [
 def test_example(awk: str, example: Example) -> None:
     if not shutil.which(awk.partition(" ")[0]):
         pytest.skip(f"needs {awk}")
-    paths = [PROGRAMS[name] for name in example.programs.split()]
-    source = strip_comments("".join(path.read_text("utf-8") for path in paths))
+    names = ["protocol", *example.programs.split()]
+    files = [f"-f{write_confined_supervisor() / PROGRAMS[name]}" for name in names]
     variables = [f"-v{name}={value}" for name, value in example.variables.items()]
-    constants = [f"-v{name}={value}" for name, value in CONSTANTS.items()]
-    for program in ([*constants, *(f"-f{path}" for path in paths)], [render_awk(source) + source]):
-        result = subprocess.run(
-            [*awk.split(), *variables, *program],
-            input=example.given.replace("|", "\n"),
-            env={"PATH": os.environ["PATH"], "http_proxy": "", "Mixed_case": ""},
-            capture_output=True,
-            text=True,
-            timeout=60,
-            check=False,
-        )
-        assert (result.returncode, result.stderr) == (example.status, "")
-        assert sorted(result.stdout.splitlines()) == sorted(filter(None, example.printed.split("|")))
+    result = subprocess.run(
+        [*awk.split(), *variables, *files],
+        input=example.given.replace("|", "\n"),
+        env={"PATH": os.environ["PATH"], "http_proxy": "", "Mixed_case": ""},
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=False,
+    )
+    assert (result.returncode, result.stderr) == (example.status, "")
+    assert sorted(result.stdout.splitlines()) == sorted(filter(None, example.printed.split("|")))
 
 
 def test_every_program_has_an_example() -> None:
     tested = {name for example in EXAMPLES for name in example.programs.split()}
-    assert tested == PROGRAMS.keys()
+    assert tested == PROGRAMS.keys() - {"protocol"}

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 from prerequisites import require_linux
+from supervisor_files import confine, load_functions
 
 from aether_infra.cluster.dialects import ALPHA, RC4, Dialect
-from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, render_supervisor
 
 ENVIRONMENT = {
     "CLUSTER_PEERS": "a:a:1,b:b:1,c:c:1",
@@ -75,8 +75,7 @@ class Leader:
 
     def run(self, commands: str) -> list[str]:
         """Run shell commands, and return what they print, then each write with its time."""
-        script = render_supervisor(FIXED_ID_SCRIPTS[:-1], self.dialect) + FAKES + commands
-        script = script.replace("/tmp/", f"{self.directory}/").replace("/data/", f"{self.directory}/")  # noqa: S108
+        script = load_functions(self.directory, dialect=self.dialect) + confine(FAKES + commands)
         program = self.directory / "supervisor.sh"
         program.write_text(f"exec 2>&1; : >writes; {script}; cat writes", "utf-8")
         return subprocess.check_output(

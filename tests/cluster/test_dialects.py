@@ -5,15 +5,10 @@ from __future__ import annotations
 import subprocess
 
 import pytest
-from attrs import evolve
+from supervisor_files import read_source
 
 from aether_infra.clouds import load_config_text
-from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.dialects import ALPHA, DIALECTS, RC4, Dialect, identify
-from aether_infra.cluster.releases import RELEASES, Release
-from aether_infra.cluster.start_command import supervisor_source
-from aether_infra.cluster.supervisor import api_variables, render_supervisor
-from aether_infra.cluster.supervisor.api_variables import render_shell
 
 SERVED = {
     "1.0-alpha": ["/api/status", "/api/node/routes"],
@@ -34,25 +29,9 @@ def test_a_dialect_is_identified_by_its_probe(name: str) -> None:
 @pytest.mark.linux
 def test_the_shell_gets_the_values_of_one_dialect(dialect: Dialect) -> None:
     script = 'echo "$API_DIALECT|$(printf "$API_DRAIN" node-1)|${API_WRITE_ONCE}"'
-    command = ["sh", "-c", render_shell(script, dialect) + script]
+    command = ["sh", "-c", read_source(f"api-{dialect.name}.sh") + script]
     printed = subprocess.run(command, capture_output=True, text=True, check=True, timeout=30).stdout.strip()
     assert printed == f"{dialect.name}|{dialect.routes.drain.format('node-1')}|{'yes' * dialect.write_once}"
-
-
-@pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
-def test_a_new_dialect_restarts_no_node(release: Release, monkeypatch: pytest.MonkeyPatch) -> None:
-    cluster = AetherCluster(name="shop", release=release)
-    before = cluster.start_command
-    newer = evolve(RC4, name="2.0", probe="/v2/probe", routes=RC4.routes.below("/v2"))
-    monkeypatch.setattr(api_variables, "DIALECTS", (newer, *DIALECTS))
-    render_supervisor.cache_clear()
-    assert cluster.start_command == before
-    assert release.dialect.probe in supervisor_source(cluster, "core")
-
-
-def test_a_script_cannot_read_a_variable_that_the_table_lacks() -> None:
-    with pytest.raises(KeyError, match="STATSU"):
-        render_shell('get "$API_STATSU"', ALPHA)
 
 
 def test_every_dialect_has_its_own_probe() -> None:

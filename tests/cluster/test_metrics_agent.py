@@ -1,4 +1,4 @@
-"""A real JVM runs its program whatever becomes of the agent. `test_real_clusters.py` has its effect on a node."""
+"""Without the repairs, a JVM runs whatever becomes of this agent. `test_real_clusters.py` has its effect on a node."""
 
 from __future__ import annotations
 
@@ -6,9 +6,10 @@ import shutil
 import subprocess
 
 import pytest
+from supervisor_files import confine, read_source
 
+from aether_infra.bundle.archive import REPAIRS_JAR
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.supervisor import read_source
 
 PROGRAM = """class Program {
     public static void main(String[] arguments) throws Exception {
@@ -18,7 +19,7 @@ PROGRAM = """class Program {
         System.out.println("runs with " + System.getProperty("own"));
     }
 }"""
-MAIN = read_source("start-node.sh").partition("\njava=''")[0].replace("/tmp/", "/SANDBOX/")  # noqa: S108
+MAIN = confine(read_source("start-node.sh")).partition("\njava=''")[0]
 RUN = """
     watch_node() { :; }; keep_node_applications() { :; }; save_notes() { :; }; supervise_for() { wait "$java"; }
     mkdir "$TMP/health" "$TMP/parts"; exec 2>&1
@@ -43,13 +44,15 @@ def classes(tmp_path_factory):
     ("before", "cause"),
     [
         pytest.param(":", "java.lang.ClassNotFoundException", id="another program"),
-        pytest.param("true >$TMP/metrics-agent.jar", "it has not run", id="cannot load"),
+        pytest.param("true >$TMP/repairs.jar", "it has not run", id="cannot load"),
     ],
 )
 def test_a_custom_command_runs_once_and_keeps_its_options(shell, classes, before, cause):
     environment = AetherCluster(name="shop").environment("a:a:1", "a")
     environment |= {"JAVA_TOOL_OPTIONS": "-Down='a b'"}
-    printed = shell(f'command="{before}; java -cp {classes} Program"\n{MAIN}{RUN}', "", environment)
+    commands = f"""cp {REPAIRS_JAR} "$TMP"; SUPERVISOR=$TMP/supervisor
+        command="{before}; java -cp {classes} Program"\n{MAIN}{RUN}"""
+    printed = shell(commands, "", environment, repairs="off")
     assert printed.count("runs with a b") == 1
     assert NO_EFFECT + cause in printed
     assert "-javaagent" in printed
@@ -60,4 +63,4 @@ def test_an_agent_that_has_worked_is_no_problem(shell):
 
 
 def test_a_command_that_always_fails_is_repeated_only_once(shell):
-    assert shell(MAIN + RUN, command="echo attempt; exit 1").count("attempt") == 2
+    assert shell(MAIN + RUN, repairs="off", command="echo attempt; exit 1").count("attempt") == 2

@@ -7,15 +7,9 @@ import re
 import subprocess
 
 import pytest
+from supervisor_files import RUN_MAIN_PROGRAM, confine, load_functions, read_source
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.supervisor import (
-    FIXED_ID_SCRIPTS,
-    SLOT_SCRIPTS,
-    STANDALONE_SCRIPTS,
-    read_source,
-    render_supervisor,
-)
 from aether_infra.operations.causes import CAUSES
 from aether_infra.operations.logs import SERVING, STARTING
 from aether_infra.operations.restart_history import parse_restarts
@@ -35,24 +29,23 @@ WITHOUT_PEERS = """
 
 @pytest.mark.emulated
 @pytest.mark.parametrize(
-    ("scripts", "errors", "ending", "cause"),
+    ("variant", "errors", "ending", "cause"),
     [
         (
-            FIXED_ID_SCRIPTS,
+            "core",
             LINK_ERROR,
             "exec sleep 100",
             "Exception in .* Caused by: .* failed to map segment",
         ),
-        (SLOT_SCRIPTS, LINK_ERROR, "exec sleep 100", "Exception in .* Caused by: .* failed to map segment"),
-        (FIXED_ID_SCRIPTS, BAD_OPTION, "exit 1", "Unrecognized VM option 'Nope'"),
-        (FIXED_ID_SCRIPTS, "100%s \\n $HOME", "exit 65", "it exited with status 65"),
+        ("slot", LINK_ERROR, "exec sleep 100", "Exception in .* Caused by: .* failed to map segment"),
+        ("core", BAD_OPTION, "exit 1", "Unrecognized VM option 'Nope'"),
+        ("core", "100%s \\n $HOME", "exit 65", "it exited with status 65"),
     ],
     ids=["main thread dies", "main thread of a slot dies", "bad option", "other exit"],
 )
-def test_a_node_that_cannot_start_ends_its_container_with_the_cause(tmp_path, scripts, errors, ending, cause):
-    script = render_supervisor(scripts).replace("\ntrap terminate_", f"{WITHOUT_PEERS}trap terminate_")
+def test_a_node_that_cannot_start_ends_its_container_with_the_cause(tmp_path, variant, errors, ending, cause):
     program = tmp_path / "start-node"
-    program.write_text(re.sub("/(tmp|data)/", f"{tmp_path}/", script), "utf-8")
+    program.write_text(load_functions(tmp_path, variant) + confine(WITHOUT_PEERS) + RUN_MAIN_PROGRAM, "utf-8")
     environment = AetherCluster(name="test").environment("a:a:1,b:b:1,c:c:1", "a")
     result = subprocess.run(
         ["sh", program, "sh", "-c", f"printenv ERRORS >&2; {ending}"],
@@ -165,20 +158,20 @@ CLEAN_AFTER = """
 
 @pytest.mark.parametrize(("seconds", "is_kept"), [(75, True), (76, False)])
 @pytest.mark.parametrize(
-    ("scripts", "prune"),
+    ("variant", "prune"),
     [
-        (FIXED_ID_SCRIPTS, "APPLICATIONS=$TMP/worker/jars; prune_jars 2"),
-        (STANDALONE_SCRIPTS, "prune_downloads"),
-        (FIXED_ID_SCRIPTS, "get_all() { echo {}; }; remove_unused_jars"),
+        ("core", "APPLICATIONS=$TMP/worker/jars; prune_jars 2"),
+        ("worker", "prune_downloads"),
+        ("core", "get_all() { echo {}; }; remove_unused_jars"),
     ],
     ids=["core node", "worker", "temporary copy"],
 )
-def test_requests_keep_their_classes_for_the_promised_time(shell, scripts, prune, seconds, is_kept):
+def test_requests_keep_their_classes_for_the_promised_time(shell, variant, prune, seconds, is_kept):
     commands = f"""{CLEAN_AFTER}
         cd "$TMP"; mkdir -p worker/jars; printf 'META-INF/slice/ copy-0a1b2c' | tee worker/jars/a.jar >aether-1.jar
         ln aether-1.jar aether-2.jar; exec 5<aether-1.jar
         {prune}; clean_after {seconds}; cat <&5; echo; ls | grep -c aether-"""
-    content, files = shell(commands, scripts=scripts).splitlines()
+    content, files = shell(commands, variant=variant).splitlines()
     assert (bool(content), files) == (is_kept, "4" if is_kept else "0")
 
 

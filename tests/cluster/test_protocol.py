@@ -11,18 +11,18 @@ from types import SimpleNamespace
 import pytest
 from attrs import evolve
 from protocol_cases import CASES, COPY, COPY_ID, ORIGINALS
+from supervisor_files import read_source, read_sources
 
 from aether_infra.applications.desired import Entry, SharedState, Version
 from aether_infra.applications.jars import base_of, original_of
 from aether_infra.applications.lock import lifetime_of
 from aether_infra.applications.strategies import InPlace, choose_strategy
 from aether_infra.applications.temporary_copy import describe_copy
+from aether_infra.bundle.variables import describe_api
 from aether_infra.cluster.dialects import ALPHA, RC4, Bug
 from aether_infra.cluster.protocol import updates_in_place
 from aether_infra.cluster.releases import RELEASES, explain_no_workers
 from aether_infra.cluster.scripts import strip_comments
-from aether_infra.cluster.supervisor import STANDALONE_SCRIPTS, list_sources, read_source
-from aether_infra.cluster.supervisor.protocol_variables import render_awk, render_shell
 
 NODE = """get() { printf %s "$given_keys"; }
     now() { echo "${clock:-0}"; }
@@ -67,7 +67,7 @@ def test_the_worker(shell, case):
         answer print_agreed_record
         find_copy "$WORKER/g:shop" 2>/dev/null | answer grep '^{COPY_ID}'
         answer may_write_to_core"""
-    printed = shell(NODE + commands, scripts=STANDALONE_SCRIPTS, given_keys=json.dumps(case.overrides))
+    printed = shell(NODE + commands, variant="worker", given_keys=json.dumps(case.overrides))
     expected = (case.slices, case.is_applied, case.has_copy, case.lock_seconds == 0)
     assert printed.splitlines() == list(map(str, expected))
 
@@ -75,8 +75,8 @@ def test_the_worker(shell, case):
 @pytest.mark.parametrize(("artifact", "original"), ORIGINALS.items())
 @pytest.mark.linux
 def test_all_know_a_copy_by_its_name(artifact, original):
-    code = strip_comments(read_source("artifacts.awk")) + "{ print original_name($0) }"
-    printed = subprocess.check_output(["awk", render_awk(code) + code], input=artifact, text=True, timeout=60)
+    code = read_source("protocol.awk") + read_source("artifacts.awk") + "{ print original_name($0) }"
+    printed = subprocess.check_output(["awk", code], input=artifact, text=True, timeout=60)
     assert printed.strip() == base_of(original_of(artifact)) == original
 
 
@@ -94,7 +94,9 @@ def test_the_cli_and_the_keeper_choose_the_same_strategy(shell, dialect, is_in_p
     assert isinstance(choose_strategy(session, None, 20, stop_first=False), InPlace) == is_in_place
     commands = """start_application() { echo start; }; delete_blueprint() { echo stop; }
         act_on_application delete g:shop:1 g:shop:2"""
-    assert shell(commands, dialect=dialect).split() == (["start", "stop"] if is_in_place else ["stop"])
+    assert shell(commands, **describe_api(dialect)).split() == (
+        ["start", "stop"] if is_in_place else ["stop"]
+    )
 
 
 def test_standalone_workers_exist_only_for_the_strategy_that_they_implement():
@@ -104,11 +106,5 @@ def test_standalone_workers_exist_only_for_the_strategy_that_they_implement():
 
 def test_no_script_spells_out_a_name():
     spelled_out = r'aether-infra\\?\.|infra\\?\.aether|copy-[^f]|(?:override|core_key|core_row) "?[a-z]'
-    assert not [name for name in list_sources() if re.search(spelled_out, strip_comments(read_source(name)))]
-
-
-def test_a_script_cannot_use_an_unknown_key():
-    with pytest.raises(KeyError, match="KEY_DESRIED"):
-        render_shell('override "$KEY_DESRIED"', ALPHA)
-    with pytest.raises(KeyError, match="KEY_DESRIED"):
-        render_awk("$1 == KEY_DESRIED")
+    written = {path: text for path, text in read_sources().items() if not path.startswith("generated/")}
+    assert not [path for path, text in written.items() if re.search(spelled_out, strip_comments(text))]

@@ -9,25 +9,26 @@ import tomllib
 
 import pytest
 from cdktf import App, TerraformStack, TerraformVariable, Testing
+from supervisor_files import confine, read_source
 
 from aether_infra.cli.bundled import ROOT
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.ports import MAX_PORT, Ports
 from aether_infra.cluster.releases import DEFAULT_IMAGE, RELEASES
-from aether_infra.cluster.start_command import vm_start_command
-from aether_infra.cluster.supervisor import read_source
 from aether_infra.kubernetes import AetherWorkload
 
 VARIABLE = re.compile(r"AETHER_INFRA_(?:PROXY|MAX)_\w+")
 
 
 @pytest.mark.parametrize("release", RELEASES, ids=lambda each: each.name)
-def test_only_a_cluster_with_a_limit_runs_the_proxy_and_sets_all_its_variables(release):
+def test_only_a_cluster_with_a_limit_runs_the_proxy_and_sets_all_its_variables(shell, release):
     plain = AetherCluster(name="shop", release=release)
-    assert not re.search("haproxy|PROXY", f"{vm_start_command(plain)} {plain.environment('')}")
+    assert not VARIABLE.search(str(plain.environment("")))
     limited = AetherCluster(name="shop", release=release, max_concurrent_requests=8)
     needed = VARIABLE.findall((ROOT / "tools/node-image/haproxy.cfg").read_text("utf-8"))
-    exported = re.findall(r"export (\w+)=", vm_start_command(limited)[2])
+    exported = re.findall(r"export (\w+)=", read_source("run-proxy.sh"))
+    for cluster, printed in ((plain, ""), (limited, "proxy\n")):
+        assert shell("includes run-proxy.sh && echo proxy", "", cluster.environment("a:a:1", "a")) == printed
     assert set(needed) == set(filter(VARIABLE.match, [*limited.environment(""), *exported]))
 
 
@@ -150,7 +151,7 @@ def test_a_silent_proxy_takes_its_node_out_and_is_replaced_unless_it_works(
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")
 def test_a_standalone_worker_is_out_while_its_proxy_is_frozen(shell):
-    watcher = re.sub("/(tmp|data)/", "$TMP/", read_source("watch-worker.sh"))
+    watcher = confine(read_source("watch-worker.sh"))
     commands = f"""{watcher}{WATCH_PROXY}
         WORKER=$TMP worker_condition=running observed_at=1
         query_proxy() {{ "$responds"; }}

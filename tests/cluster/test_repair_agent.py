@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-import gzip
-import io
 import shutil
 import subprocess
-import zipfile
 from pathlib import Path
 
 import pytest
 from compile_java import find_jdk, write_declarations
+from repair_options import pack_agent, read_repair_classes
 
-from aether_infra.cluster.java import build_agent, pack_agent, read_repair_agent, read_web_repairs
+from aether_infra.bundle.archive import REPAIRS_JAR
 
 pytestmark = [pytest.mark.further, pytest.mark.skipif(not find_jdk(), reason="needs JDK 25")]
 FAKES = Path(__file__).with_name("repair_agent")
-AGENT = gzip.decompress(read_repair_agent())
+AGENT = "-javaagent:agent.jar=repairs:repairs.txt"
 PROGRAM = "org.pragmatica.lang.PromiseImpl"
 UNREPAIRED = "lost 6\n"
 JAVA_17 = 61
@@ -33,8 +31,7 @@ def compiled(tmp_path_factory):
     directory = tmp_path_factory.mktemp("classes")
     declarations = tmp_path_factory.mktemp("declarations")
     write_declarations(declarations)
-    (directory / "agent.jar").write_bytes(AGENT)
-    (directory / "metrics.jar").write_bytes(build_agent("MetricsAgent"))
+    shutil.copyfile(REPAIRS_JAR, directory / "agent.jar")
     (directory / "promise.jar").write_bytes(pack_agent("repairs.OnlyPromise", {}))
     run(directory, "javac", "-d", ".", "--source-path", declarations, *FAKES.glob("*.java"))
     return directory
@@ -45,11 +42,11 @@ def node(compiled, tmp_path):
     return shutil.copytree(compiled, tmp_path / "node")
 
 
-def read_failure(node):
-    """Start the shipped agent, which must fail without any effect on the program or on the next agent."""
-    agents = ["-javaagent:agent.jar=repairs.txt", "-javaagent:metrics.jar=metrics.txt"]
-    assert run(node, "java", *agents, PROGRAM) == UNREPAIRED
-    assert (node / "metrics.txt").read_text().startswith("loaded\n")
+def read_failure(node, program=PROGRAM):
+    """Start the shipped agent, which must end the JVM before the program runs."""
+    with pytest.raises(subprocess.CalledProcessError) as failure:
+        run(node, "java", AGENT, program)
+    assert (failure.value.returncode, failure.value.output) == (1, "")
     loaded, error = (node / "repairs.txt").read_text().splitlines()
     assert loaded == "loaded"
     return error
@@ -59,15 +56,7 @@ def test_a_known_class_is_repaired(node):
     assert run(node, "java", "-javaagent:promise.jar=java.lang.Object", PROGRAM) == "lost 0\n"
 
 
-@pytest.mark.parametrize(
-    "archive", [gzip.decompress(read_web_repairs()), b"damaged"], ids=["unfit", "damaged"]
-)
-def test_the_other_repairs_apply_if_the_web_repairs_cannot(node, archive):
-    (node / "web-repairs.jar").write_bytes(archive)
-    assert run(node, "java", "-javaagent:promise.jar=java.lang.Object", PROGRAM) == "lost 0\n"
-
-
-def test_a_known_class_stays_as_it_is_if_another_is_missing(node):
+def test_nothing_runs_if_a_class_is_missing(node):
     assert read_failure(node).endswith("is not on the class path")
 
 
@@ -81,8 +70,7 @@ def test_a_known_class_stays_as_it_is_if_another_is_missing(node):
 def test_a_class_that_differs_is_reported(node, name, method, expected):
     path = node / f"org/pragmatica/lang/{name}.class"
     path.write_bytes(path.read_bytes().replace(method, method.upper()))
-    run(node, "java", "-javaagent:agent.jar=repairs.txt", "PrintingEngine")
-    assert (node / "repairs.txt").read_text().endswith(f"{expected}\n")
+    assert read_failure(node, "PrintingEngine").endswith(expected)
 
 
 def test_nothing_changes_if_one_class_is_already_loaded(node):
@@ -106,14 +94,13 @@ def test_a_jvm_that_hides_its_scheduler_warns_and_goes_on(node):
     assert count == "0 carriers"
 
 
-def test_a_jvm_that_is_too_old_goes_on(node):
+def test_a_jvm_that_is_too_old_says_so(node):
     """Every class that Java 17 cannot load becomes too new for this JVM."""
-    with zipfile.ZipFile(io.BytesIO(AGENT)) as jar:
-        classes = {name: bytearray(jar.read(name)) for name in jar.namelist() if name.endswith(".class")}
+    classes = {name: bytearray(content) for name, content in read_repair_classes().items()}
     for content in classes.values():
         if content[7] > JAVA_17:
             content[7] = 255
-    (node / "agent.jar").write_bytes(pack_agent("RepairAgent", classes))
+    (node / "agent.jar").write_bytes(pack_agent("Agent", classes))
     assert "UnsupportedClassVersionError" in read_failure(node)
 
 

@@ -4,23 +4,20 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from pathlib import PurePosixPath
 
 import pytest
-from edited_supervisor import edit_supervisor
+from supervisor_files import VARIANTS, list_scripts, read_sources
 
-from aether_infra.cluster.scripts import COMMENT, read_script, strip_comments
-from aether_infra.cluster.supervisor import (
-    FIXED_ID_SCRIPTS,
-    INCLUDES_COMMAND,
-    SLOT_SCRIPTS,
-    STANDALONE_SCRIPTS,
-    add_proxy_script,
-    read_source,
-    render_supervisor,
-)
+from aether_infra.bundle.variables import CONSTANTS, describe_api
+from aether_infra.cluster.dialects import ALPHA
+from aether_infra.cluster.scripts import read_script, strip_comments
 
-SUPERVISORS = [add_proxy_script(each) for each in (FIXED_ID_SCRIPTS, SLOT_SCRIPTS, STANDALONE_SCRIPTS)]
-SOURCES = {name: read_source(name) for each in SUPERVISORS for name in ("environment.sh", *each)}
+WRITTEN = {path: text for path, text in read_sources().items() if not path.startswith("generated/")}
+SOURCES = {path: text for path, text in WRITTEN.items() if path.endswith(".sh")}
+INCLUDES = re.compile(r"\bincludes ([\w-]+\.sh)")
+AWK_FILE = re.compile(r'-f "\$(?:SUPERVISOR|\{0%/\*})/([\w/-]+\.awk)"')
+CONSTANTS_FILE = "generated/protocol.awk"
 TEMPORARY = {
     "_",
     "action",
@@ -70,7 +67,9 @@ VARIABLES = {name: variables(source) for name, source in SOURCES.items()}
 
 def shared_variables(name: str) -> dict[str, list[str]]:
     """The variables that a file has from the environment, or in common with another file of its supervisor."""
-    others = {file for each in SUPERVISORS if name in each for file in each} - {name}
+    others = {
+        file for each in map(list_scripts, VARIANTS) if name in each for file in each
+    } & SOURCES.keys() - {name}
     shared = set().union(*(each for file in others for each in VARIABLES[file])) - TEMPORARY
     shared |= VARIABLES[name][0] - VARIABLES[name][1]
     reads, sets = VARIABLES[name]
@@ -96,27 +95,61 @@ def test_no_condition_joins_strings(name: str) -> None:
     assert not re.findall(r'(?:\[|\[ -[nz]|case) "?\$\w+\$.*', SOURCES[name])
 
 
-@pytest.mark.parametrize("scripts", SUPERVISORS, ids=lambda scripts: scripts[-1])
-@pytest.mark.parametrize(
-    "comment", ["", " # $API_DRAIN, awk -f jar-path.awk, print_agent X, includes json.sh"]
-)
-def test_no_comment_or_indentation_changes_the_program(scripts, comment, monkeypatch) -> None:
-    def edit(_name: str, source: str) -> str:
-        return "".join(f"  {COMMENT.sub('', line)}{comment}\n\n" for line in source.splitlines())
-
-    before = render_supervisor(scripts)
-    edit_supervisor(monkeypatch, edit)
-    assert render_supervisor.__wrapped__(scripts) == before
-
-
 def test_a_script_asks_only_for_scripts_that_exist() -> None:
     code = strip_comments("".join(SOURCES.values()))
-    asked = INCLUDES_COMMAND.findall(code)
+    asked = INCLUDES.findall(code)
     assert len(asked) == code.count("includes ")
-    assert {*asked} <= SOURCES.keys()
+    assert {*asked} <= {PurePosixPath(path).name for path in SOURCES}
 
 
 @pytest.mark.parametrize(("with_proxy", "printed"), [(True, "yes\n"), (False, "no\n")])
 def test_a_supervisor_knows_its_scripts_whatever_the_environment_says(shell, with_proxy, printed) -> None:
     commands = "includes run-proxy.sh && echo yes || echo no"
-    assert shell(commands, "", {"OPTIONAL_SCRIPTS": "run-proxy.sh"}, with_proxy=with_proxy) == printed
+    assert shell(commands, "", {"LOADED_SCRIPTS": "main/run-proxy.sh"}, with_proxy=with_proxy) == printed
+
+
+def list_awk_commands() -> list[list[str]]:
+    """The files of each call of awk."""
+    code = strip_comments("".join(SOURCES.values())).replace("\\\n", "")
+    calls = re.findall(r"(?<![.\w])awk (?:(?!\|).)*", code)
+    return [files for files in map(AWK_FILE.findall, calls) if files]
+
+
+def test_every_file_is_used_and_every_used_file_exists() -> None:
+    used = {path for paths in [*map(list_scripts, VARIANTS), *list_awk_commands()] for path in paths}
+    assert used == {path for path in read_sources() if "/api-" not in path} | {
+        f"generated/api-{ALPHA.name}.sh"
+    }
+
+
+def test_an_awk_program_gets_the_constants_first_if_it_uses_one() -> None:
+    """Awk would take a constant that it lacks for an empty string."""
+    for files in list_awk_commands():
+        code = strip_comments("".join(WRITTEN[path] for path in files if path != CONSTANTS_FILE))
+        uses_constant = not CONSTANTS.keys().isdisjoint(re.findall(r"\w+", code))
+        assert (files[0] == CONSTANTS_FILE) == uses_constant, files
+
+
+def test_no_file_uses_an_unknown_key_or_route() -> None:
+    code = strip_comments("".join(WRITTEN.values()))
+    used = set(re.findall(r"\b(?:KEY|API)_[A-Z_]+\b(?!=)", code))
+    assert used <= CONSTANTS.keys() | describe_api(ALPHA).keys()
+
+
+def test_no_generated_variable_hides_another() -> None:
+    assigned = {name for _, sets in VARIABLES.values() for name in sets}
+    assert not assigned & (CONSTANTS.keys() | describe_api(ALPHA).keys())
+
+
+def list_functions(paths: tuple[str, ...]) -> set[str]:
+    return set(re.findall(r"(?m)^(\w+)\(\)", "".join(SOURCES.get(path, "") for path in paths)))
+
+
+@pytest.mark.parametrize("variant", VARIANTS)
+def test_a_node_without_the_proxy_calls_none_of_its_functions(variant) -> None:
+    scripts = list_scripts(variant, with_proxy=False)
+    missing = list_functions(list_scripts(variant)) - list_functions(scripts)
+    assert missing
+    for line in strip_comments("".join(SOURCES.get(path, "") for path in scripts)).splitlines():
+        if "includes run-proxy.sh" not in line:
+            assert missing.isdisjoint(re.findall(r"\w+", line)), line

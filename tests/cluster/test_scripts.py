@@ -5,40 +5,38 @@ from __future__ import annotations
 import re
 import subprocess
 import tomllib
-from importlib.resources import files
 
 import pytest
+from supervisor_files import list_scripts, read_sources
 
-from aether_infra.cluster.supervisor import (
-    FIXED_ID_SCRIPTS,
-    STANDALONE_SCRIPTS,
-    add_proxy_script,
-    join_scripts,
-)
+from aether_infra.cluster.scripts import read_script
 
-SCRIPTS = {
-    "machine": files("aether_infra.cluster").joinpath("machine.sh").read_text(encoding="utf-8"),
-    "start": join_scripts(FIXED_ID_SCRIPTS),
-    "start with the proxy": join_scripts(add_proxy_script(FIXED_ID_SCRIPTS)),
-    # The shared scripts set and read variables that only the other supervisors use.
-    "standalone": "# shellcheck disable=SC2034,SC2154,SC2317,SC2329\n"
-    + join_scripts(add_proxy_script(STANDALONE_SCRIPTS)),
-}
+UNUSED = {"core": "", "slot": ",SC2034", "worker": ",SC2034,SC2154,SC2317,SC2329"}
+"""The shared scripts set and read variables that only the other supervisors use."""
+
+
+def run_shellcheck(script: str, *options: str) -> str:
+    command = ["shellcheck", "--shell=sh", *options, "-"]
+    done = subprocess.run(command, input=script, capture_output=True, text=True, check=False, timeout=300)
+    return done.stdout + done.stderr
 
 
 @pytest.mark.emulated
-@pytest.mark.parametrize("script", SCRIPTS.values(), ids=SCRIPTS)
 @pytest.mark.needs("shellcheck")
-def test_shellcheck_has_no_complaints(script: str) -> None:
-    result = subprocess.run(
-        ["shellcheck", "--shell=sh", "-"],
-        input=script,
-        capture_output=True,
-        text=True,
-        check=False,
-        timeout=300,
-    )
-    assert result.stdout == ""
+def test_shellcheck_accepts_the_program_of_a_vm() -> None:
+    assert run_shellcheck(read_script("machine.sh")) == ""
+
+
+@pytest.mark.emulated
+@pytest.mark.needs("shellcheck")
+@pytest.mark.parametrize("variant", UNUSED)
+def test_shellcheck_accepts_the_supervisor(variant) -> None:
+    """It gets the files as one script, because it cannot follow `load`."""
+    texts = [read_sources()[path] for path in list_scripts(variant)]
+    texts = [
+        f"# shellcheck disable=SC2034\n{{\n{each}}}\n" if "# Generated" in each else each for each in texts
+    ]
+    assert run_shellcheck("\n".join(texts), f"--exclude=SC1090,SC1091{UNUSED[variant]}") == ""
 
 
 @pytest.mark.parametrize(

@@ -12,8 +12,9 @@ from random import Random
 import pytest
 from compile_java import find_jdk, write_declarations
 from random_sql import generate_comment, generate_name, generate_statements, generate_string, join_statements
-from repair_archives import unpack_repairs
 from role_claims import ROLE_CLAIMS
+
+from aether_infra.bundle.archive import REPAIRS_JAR
 
 pytestmark = [pytest.mark.further, pytest.mark.skipif(not find_jdk(), reason="needs JDK 25")]
 PRINT_ROLES = """
@@ -31,11 +32,10 @@ class PrintRoles {{
 
 def compile_program(directory, part, sources):
     """Compile sources with the declarations of one part, which they can replace. Return a function that runs Java."""
-    unpack_repairs(directory)
     write_declarations(directory / "declarations", part)
 
     def run(tool, *arguments, **options):
-        command = [find_jdk() / "bin" / tool, "-cp", f"classes:{part}-repairs.jar", *arguments]
+        command = [find_jdk() / "bin" / tool, "-cp", f"classes:{REPAIRS_JAR}", *arguments]
         return subprocess.check_output(command, cwd=directory, text=True, timeout=300, **options).splitlines()
 
     replaced = {source.name for source in sources}

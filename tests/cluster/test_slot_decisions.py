@@ -6,10 +6,9 @@ import subprocess
 
 import pytest
 from prerequisites import require_linux
+from supervisor_files import read_source
 
-from aether_infra.cluster.supervisor import SLOT_SCRIPTS, join_scripts, render_supervisor
-
-SCRIPT = render_supervisor(("basics.sh", "slot-timeouts.sh", "slot-protocol.sh", "decide-slot.sh"))
+SCRIPT = "".join(map(read_source, ("basics.sh", "slot-timeouts.sh", "slot-protocol.sh", "decide-slot.sh")))
 A, B, C = (f"running {id_} same new a,b,c" for id_ in "abc")
 WAITING = ["waiting a same new", "waiting b same new"]
 
@@ -83,13 +82,3 @@ def test_decision_while_running(lines: list[str], seconds: int, variables: str, 
     call = f"decide_running {seconds}"
     decided = decide(call, lines, f"roster=a,b,c slot_state=running {variables}")
     assert reason in decided if reason else not decided
-
-
-@pytest.mark.emulated
-@pytest.mark.needs("shellcheck")
-def test_shellcheck_accepts_the_supervisor() -> None:
-    command = ["shellcheck", "--shell=sh", "--exclude=SC2034", "-"]  # slots use only some of the timeouts
-    script = join_scripts(SLOT_SCRIPTS)
-    assert not subprocess.run(
-        command, input=script, capture_output=True, text=True, timeout=120, check=False
-    ).stdout

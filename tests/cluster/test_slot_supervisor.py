@@ -8,9 +8,9 @@ import subprocess
 import pytest
 from aether_server import listen
 from prerequisites import require_linux
+from supervisor_files import confine, load_functions, read_source
 
 from aether_infra.cluster.dialects import RC1, RC4
-from aether_infra.cluster.supervisor import SLOT_SCRIPTS, read_source, render_supervisor
 
 ENVIRONMENT = {
     "CLUSTER_PEERS": "a:a:1,b:b:1,c:c:1",
@@ -32,7 +32,7 @@ def slot(tmp_path):
     (tmp_path / "parts").mkdir()
 
     def run(commands, **variables):
-        script = (render_supervisor(SLOT_SCRIPTS[:-1], RC4) + commands).replace("/tmp/", f"{tmp_path}/")  # noqa: S108
+        script = load_functions(tmp_path, "slot", RC4) + confine(commands)
         environment = {"PATH": os.environ["PATH"], **ENVIRONMENT, **variables}
         return subprocess.check_output(["sh", "-c", script], env=environment, text=True, timeout=60).strip()
 

@@ -9,26 +9,22 @@ import subprocess
 
 import pytest
 from prerequisites import require_linux
+from supervisor_files import RUN_MAIN_PROGRAM, confine, load_functions
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.start_command import supervisor_source
-from aether_infra.cluster.supervisor import STANDALONE_SCRIPTS, render_supervisor
 
 CLUSTER = AetherCluster(name="shop", max_nodes=5, worker_mode="standalone")
 
 
 def run_script(script, node_id, directory):
-    # With the repairs, the source is longer than Linux allows for one argument.
     require_linux()
-    path = directory.with_name(f"{directory.name}.sh")
-    path.write_text(script.replace("/tmp/", f"{directory}/"), "utf-8")  # noqa: S108
-    command = ["sh", path]
+    command = ["sh", "-c", load_functions(directory, "worker") + confine(script)]
     environment = CLUSTER.environment("a:a:1,b:b:1,c:c:1", node_id) | {"PATH": os.environ["PATH"]}
     return subprocess.run(command, env=environment, capture_output=True, text=True, timeout=30, check=False)
 
 
 def test_a_core_node_that_gets_the_workers_supervisor_does_not_start(tmp_path):
-    done = run_script(supervisor_source(CLUSTER, "worker"), "b", tmp_path)
+    done = run_script(RUN_MAIN_PROGRAM, "b", tmp_path)
     assert (done.returncode, list(tmp_path.iterdir())) == (1, [])
     assert "b is a core node" in done.stderr
 
@@ -94,7 +90,7 @@ def test_the_open_jar_of_a_copy_is_emptied_once_the_copy_has_stopped(shell, node
     ids=["healthy", "hung", "overloaded", "dead", "lacks an application"],
 )
 def test_a_worker_serves_drains_or_restarts(tmp_path, fault, states):
-    script = f"""{render_supervisor(STANDALONE_SCRIPTS[:-1])}
+    script = f"""
         now() {{ echo "$clock"; }}
         is_live() {{ :; }}
         is_working() {{ :; }}
@@ -113,9 +109,7 @@ def test_a_worker_serves_drains_or_restarts(tmp_path, fault, states):
 @pytest.fixture
 def worker(supervisor):
     """Run commands on a standalone worker that has a directory for the application `g:app`."""
-    return lambda commands: supervisor(
-        f'mkdir -p "$WORKER/g:app"; {commands}', "worker-1", scripts=STANDALONE_SCRIPTS
-    )
+    return lambda commands: supervisor(f'mkdir -p "$WORKER/g:app"; {commands}', "worker-1", variant="worker")
 
 
 RUNNING = "create connected worker/generation health/serving"

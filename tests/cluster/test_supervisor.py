@@ -13,11 +13,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from python_executable import write_python_executable
 from quorum_cases import distinct_cases
+from supervisor_files import RUN_MAIN_PROGRAM, confine
 
 from aether_infra.applications.desired import Record
 from aether_infra.cluster.quorum import DOWN, UP
 from aether_infra.cluster.scripts import strip_python_comments
-from aether_infra.cluster.supervisor import FIXED_ID_SCRIPTS, SLOT_SCRIPTS, read_source
 
 TEXT = st.text(st.sampled_from('ab ,:{}[]"\\/\t\n&%é😀'), max_size=6)
 SCALARS = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | TEXT
@@ -336,21 +336,20 @@ def test_sigterm_during_a_restart_ends_the_container(shell):
             if [ "$restarts" = 0 ]; then touch /tmp/restart && kill -TERM $$; fi
         }
         """
-    commands = (fakes + read_source("start-node.sh")).replace("/tmp/", "/SANDBOX/")  # noqa: S108
+    commands = confine(fakes) + RUN_MAIN_PROGRAM
     assert shell(f"exec 2>/dev/null\n{commands}", DRAIN_SECONDS=0) == "started\n"
 
 
-@pytest.mark.parametrize("scripts", [FIXED_ID_SCRIPTS, SLOT_SCRIPTS], ids=lambda scripts: scripts[-1])
+@pytest.mark.parametrize("variant", ["core", "slot"])
 @pytest.mark.parametrize("node_id", ["", "worker-1"])
-def test_a_node_outside_the_peer_list_does_not_start(shell, scripts, node_id):
-    main = read_source(scripts[-1]).replace("/tmp/", "/SANDBOX/")  # noqa: S108
-    commands = f"""prepare_node() {{ echo starts; exit; }}; ({main}) 2>&1; echo $?"""
-    refusal, status = shell(commands, "", {"NODE_ID": node_id}, scripts=scripts).splitlines()
+def test_a_node_outside_the_peer_list_does_not_start(shell, variant, node_id):
+    commands = f"""prepare_node() {{ echo starts; exit; }}; ({RUN_MAIN_PROGRAM}) 2>&1; echo $?"""
+    refusal, status = shell(commands, "", {"NODE_ID": node_id}, variant=variant).splitlines()
     assert refusal.startswith(
         f"aether-infra: the node cannot start: NODE_ID '{node_id}' is not in CLUSTER_PEERS"
     )
     assert status == "1"
-    assert shell(commands, "", {"NODE_ID": "b"}, scripts=scripts) == "starts\n0\n"
+    assert shell(commands, "", {"NODE_ID": "b"}, variant=variant) == "starts\n0\n"
 
 
 WANT = "want g:app:2 g:db:2 3 0\nwant g:app:2 g:web:2 3 1\n"

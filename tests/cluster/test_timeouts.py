@@ -6,10 +6,10 @@ import re
 
 import pytest
 from doc_pages import ROOT
+from supervisor_files import read_source, read_sources
 
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.scripts import strip_comments
-from aether_infra.cluster.supervisor import list_sources, read_source
 
 TIMEOUT_SCRIPTS = ("timeouts.sh", "proxy-timeouts.sh", "worker-timeouts.sh", "slot-timeouts.sh")
 ENVIRONMENT = AetherCluster(name="shop").environment("a:a:1,b:b:1,c:c:1", "c")
@@ -55,5 +55,6 @@ def test_no_other_script_has_a_timeout():
     wait = r"\b(?:pause|sleep|supervise_for|request) "
     comparison = r'seconds\S* (?:"\S+ )?(?:-ge|-lt|>=) '
     place = f"{assignment}|{wait}|{comparison}"
-    for name in list_sources().keys() - {*TIMEOUT_SCRIPTS}:
-        assert not re.findall(rf"(?:{place})(?![01]\b)\d+", strip_comments(read_source(name))), name
+    for path, text in read_sources().items():
+        if not path.endswith(TIMEOUT_SCRIPTS):
+            assert not re.findall(rf"(?:{place})(?![01]\b)\d+", strip_comments(text)), path

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gzip
 import itertools
 import subprocess
 from pathlib import Path
@@ -12,7 +11,7 @@ from compile_java import find_jdk, write_declarations
 from random_routes import METHODS, POLICIES, generate_paths, generate_routes, select
 
 from aether_infra.applications.declared_routes import DeclaredRoute
-from aether_infra.cluster.java import read_web_repairs
+from aether_infra.bundle.archive import REPAIRS_JAR
 from aether_infra.cluster.public_routes import VARIABLE, parse_entries
 
 pytestmark = [pytest.mark.further, pytest.mark.skipif(not find_jdk(), reason="needs JDK 25")]
@@ -23,10 +22,9 @@ ENTRIES = "* /s1/*,GET /s2/{x},GET /s3/b/*,DELETE /s4/*,* /s5/{x}/*,GET /s6,GET 
 def ask(tmp_path_factory):
     directory, declarations = tmp_path_factory.mktemp("classes"), tmp_path_factory.mktemp("declarations")
     write_declarations(declarations, "web")
-    (directory / "web.jar").write_bytes(gzip.decompress(read_web_repairs()))
 
     def run(tool, *arguments, **options):
-        command = [find_jdk() / "bin" / tool, "-cp", ".:web.jar", *arguments]
+        command = [find_jdk() / "bin" / tool, "-cp", f".:{REPAIRS_JAR}", *arguments]
         return subprocess.check_output(command, cwd=directory, text=True, timeout=300, **options)
 
     program = Path(__file__).with_name("web_repairs") / "PrintSelections.java"

@@ -9,8 +9,7 @@ import pytest
 from application_api import TRACE
 
 from aether_infra.applications.responses import MAX_CAUSE_LENGTH, _root_cause
-from aether_infra.cluster.jvm_report import JvmReport
-from aether_infra.cluster.supervisor import STANDALONE_SCRIPTS
+from aether_infra.cluster.jvm_report import JvmReport, format_repaired
 from aether_infra.cluster.worker_report import WorkerReport
 
 WORKER = """
@@ -34,7 +33,7 @@ def report_after(shell):
         text = shell(
             script,
             json.dumps(events, ensure_ascii=False),
-            scripts=STANDALONE_SCRIPTS,
+            variant="worker",
             follow_delay=2,
             round_at=0,
         )
@@ -114,5 +113,5 @@ def test_which_failure_a_worker_reports(report_after, commands, generation, reas
 
 
 def test_the_report_of_an_earlier_release_names_no_failure():
-    report = WorkerReport.parse("10.0.0.1 failed 3;;behind;it cannot start g:app[repairs=applied heap=256]")
+    report = WorkerReport.parse("10.0.0.1 failed 3;;behind;it cannot start g:app" + format_repaired(256))
     assert (report.failed_generation, report.reason) == (None, "it cannot start g:app")

@@ -3,17 +3,24 @@
 from __future__ import annotations
 
 import atexit
+import os
 import re
 import shlex
 import shutil
+import subprocess
 from functools import cache
 from pathlib import Path, PurePosixPath
 from tempfile import mkdtemp
+from typing import Literal
+
+from prerequisites import require_linux
 
 from aether_infra.bundle.archive import list_files
 from aether_infra.cluster.dialects import ALPHA, Dialect
-from aether_infra.cluster.tags import Role
 
+Variant = Literal["core", "slot", "worker"]
+"""The supervisor of a core node with a fixed id, of one in a release that needs new ids, or of a worker."""
+VARIANTS: tuple[Variant, ...] = ("core", "slot", "worker")
 RUN_MAIN_PROGRAM = '. "$SUPERVISOR/$MAIN_PROGRAM"\n'
 OWN_DIRECTORY = "${0%/*}"
 SKIP_WITHOUT_KEYS = '[ -n "$AETHER_API_KEY$AETHER_API_KEYS$AETHER_CLIENT_KEY" ] || return 0\n'
@@ -27,6 +34,7 @@ def read_sources() -> dict[str, str]:
     return {name.partition("/")[2]: content.decode() for name, content in sorted(files.items())}
 
 
+@cache
 def read_source(name: str) -> str:
     """The text of the one file with that name, in any directory."""
     (text,) = (text for path, text in read_sources().items() if PurePosixPath(path).name == name)
@@ -53,10 +61,33 @@ def write_confined_supervisor() -> Path:
 
 
 def load_functions(
-    sandbox: Path | str, role: Role = "core", dialect: Dialect = ALPHA, repairs: str = "none"
+    sandbox: Path | str,
+    variant: Variant = "core",
+    dialect: Dialect = ALPHA,
+    *,
+    repairs: str = "none",
+    with_proxy: bool = False,
 ) -> str:
     """Shell code that does what `start.sh` does before it runs the main program. It keeps the script's arguments."""
     start = read_source("start.sh")
     assert start.endswith(RUN_MAIN_PROGRAM)
-    code = start.removesuffix(RUN_MAIN_PROGRAM).replace(OWN_DIRECTORY, str(write_confined_supervisor()))
-    return f'SANDBOX={shlex.quote(str(sandbox))}\nset -- {role} {dialect.name} {repairs} "$@"\n{code}'
+    lines = [
+        f"SANDBOX={shlex.quote(str(sandbox))}",
+        *([': "${SLOT_VARIABLES:=NODE_SETTINGS}"'] if variant == "slot" else []),
+        *([': "${AETHER_INFRA_MAX_CONCURRENT_REQUESTS:=8}"'] if with_proxy else []),
+        f'set -- {"worker" if variant == "worker" else "core"} {dialect.name} {repairs} "$@"',
+        start.removesuffix(RUN_MAIN_PROGRAM).replace(OWN_DIRECTORY, str(write_confined_supervisor())),
+    ]
+    return "\n".join(lines)
+
+
+@cache
+def list_scripts(variant: Variant, *, with_proxy: bool = True) -> tuple[str, ...]:
+    """The paths of the scripts that a supervisor runs, in their order. The last one is its main program."""
+    require_linux()
+    script = (
+        load_functions("/nonexistent", variant, with_proxy=with_proxy) + "echo $LOADED_SCRIPTS $MAIN_PROGRAM"
+    )
+    environment = {"PATH": os.environ["PATH"], "CORE_MAX": "1"}
+    loaded = subprocess.check_output(["sh", "-c", script], env=environment, text=True, timeout=60).split()
+    return ("start.sh", "common/environment.sh", "load.sh", *loaded)

@@ -1,4 +1,4 @@
-"""Requests to the slices in `jars/`, and the responses that every repaired node must give."""
+"""Requests to the slices in `jars/`, and the responses that every node must give."""
 
 from __future__ import annotations
 
@@ -34,8 +34,6 @@ class Row:
     headers: Mapping[str, str] = field(factory=dict, repr=False)
     expects: Mapping[str, str | None] = field(factory=dict)
     """Headers of the response; None for one that must be absent."""
-    is_open: bool = False
-    """Whether it succeeds only because the cluster lists its route."""
 
     def compare(self, response: HTTPResponse, text: str) -> Iterator[str]:
         """Yield what is wrong with a response and its body."""
@@ -108,14 +106,14 @@ ROLES = [
     Row("GET /echo/a", 403, caller="stranger"),
 ]
 OPEN_ROUTES = [
-    Row("GET /items/7", 200, '"get 7"', "nobody", is_open=True),
-    Row("GET /items/7", 200, '"get 7"', "stranger", is_open=True),
-    Row("HEAD /items/7", 200, "", "nobody", is_open=True),
-    Row("POST /hooks/payments", 202, '[s]{ "a" :1}', "nobody", '{ "a" :1}', {"Signature": "s"}, is_open=True),
+    Row("GET /items/7", 200, '"get 7"', "nobody"),
+    Row("GET /items/7", 200, '"get 7"', "stranger"),
+    Row("HEAD /items/7", 200, "", "nobody"),
+    Row("POST /hooks/payments", 202, '[s]{ "a" :1}', "nobody", '{ "a" :1}', {"Signature": "s"}),
     Row("GET /items", 401, caller="nobody"),
     Row("GET /items/7/reviews", 401, caller="nobody"),
     Row("GET /items/7/typo", 401, caller="nobody"),
-    Row("GET /items/7%2Freviews", 400, caller="nobody", is_open=True),
+    Row("GET /items/7%2Freviews", 400, caller="nobody"),
     Row("DELETE /items/7", 401, caller="nobody"),
     Row("GET /users/anna", 401, caller="nobody"),
 ]
@@ -188,11 +186,6 @@ EXCEPTIONS = [
 ]
 
 
-def list_rows(*, only_forwards: bool) -> Iterator[Row]:
-    """A forwarding worker keeps every route closed, and knows only prefixes."""
-    for row in (*ROUTES, *ROLES, *OPEN_ROUTES, *HAND_WRITTEN, *BROWSERS, *MISTAKES, *ERRORS, *EXCEPTIONS):
-        if row.is_open and only_forwards:
-            yield evolve(row, status=403 if row.caller == "stranger" else 401, text="")
-        else:
-            yield row
-    yield Row("DELETE /vault/cache", *((403,) if only_forwards else (200, "cache")))
+def list_rows() -> Iterator[Row]:
+    yield from (*ROUTES, *ROLES, *OPEN_ROUTES, *HAND_WRITTEN, *BROWSERS, *MISTAKES, *ERRORS, *EXCEPTIONS)
+    yield Row("DELETE /vault/cache", 200, "cache")

@@ -7,7 +7,7 @@ public final class OnlyPromise {
     public static void premain(String loadedClass, Instrumentation jvm) throws ClassNotFoundException {
         Class.forName(loadedClass);
         try {
-            Repairs.install(jvm, "promise"::equals);
+            Installer.install(jvm, "promise"::equals);
         } catch (IllegalStateException error) {
             System.out.println(error.getMessage());
         }

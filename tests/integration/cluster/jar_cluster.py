@@ -1,4 +1,4 @@
-"""Further steps for `standalone_cluster.py`: large JARs on real nodes, and upgrades from a release without repairs."""
+"""Further steps for `standalone_cluster.py`: large JARs on real nodes, also during an upgrade."""
 
 from __future__ import annotations
 
@@ -19,8 +19,6 @@ from standalone_cluster import StandaloneCluster
 from aether_infra.applications.desired import SharedState
 from aether_infra.applications.jars import repository_path, same_content
 from aether_infra.applications.node_jvms import read_jvms
-from aether_infra.applications.responses import read_blueprint_ids
-from aether_infra.cluster.protocol import COPY_ID_PREFIX
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.membership import read_membership
 
@@ -54,9 +52,9 @@ class JarCluster(StandaloneCluster):
         """Run the CLI from a directory with another release. Default: this one."""
         self.program = ["env", f"PYTHONPATH={source}", sys.executable, *CLI] if source else CLI
 
-    def run_app(self, *arguments: str | Path, status: int = 0) -> str:
+    def run_app(self, *arguments: str | Path) -> str:
         done = try_cli(self.nodes[0], "app", *arguments, program=self.program)
-        assert done.returncode == status
+        done.check_returncode()
         return done.stderr
 
     def build(self, version: str) -> list[Path]:
@@ -108,19 +106,6 @@ class JarCluster(StandaloneCluster):
             self.wait_for(f"{node.id} has saved {version}", path.exists)
             assert path.stat().st_size > len(given)
             assert same_content(path.read_bytes(), given)
-
-    def wait_for_copies(self) -> None:
-        """The upgrade guide says to do so before going back, because earlier releases can lose the JAR of a copy."""
-        api = ManagementApi(url_of(self.nodes[0]), OPERATOR_KEY)
-        self.wait_for(
-            "no copy is left",
-            lambda: not any(each.startswith(COPY_ID_PREFIX) for each in read_blueprint_ids(api)),
-        )
-
-    def expect_old_limit(self) -> None:
-        """A large JAR must be rejected, although the keys of the earlier processes remain."""
-        output = self.run_app("deploy", *self.build("7.0.0"), "--timeout", "20", status=2)
-        assert "not active on node-1, node-2, node-3, worker-" in output
 
     def roll(self, stack: str = "") -> None:
         """Replace the core nodes one at a time, and the worker meanwhile."""

@@ -37,9 +37,10 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Literal
 
-sys.path.append(str(Path(__file__).parents[2] / "fakes"))
+sys.path += [str(Path(__file__).parents[2] / name) for name in ("fakes", "support")]
 import containers
 import stacks
+from bundle_store import CREDENTIALS_ADDRESS, S3_ADDRESS, BundleStore
 from clients import Clients
 from kept_connections import KeptConnections
 from probe_slice import build_ping
@@ -232,6 +233,7 @@ class Node(threading.Thread):
         run(f"ip -n {self.network} address add {self.address}/16 dev eth0")
         run(f"ip -n {self.network} link set eth0 up")
         run(f"ip -n {self.network} link set lo up")
+        run(f"ip -n {self.network} route add {CREDENTIALS_ADDRESS} dev eth0")
         if self.blocked:
             self.block(self.blocked, self.blocked_protocol)
 
@@ -253,7 +255,7 @@ class Node(threading.Thread):
         for path, content in container.get("files", {}).items():
             file = WORK / self.network / path.strip("/")
             file.parent.mkdir(parents=True, exist_ok=True)
-            file.write_text(content, encoding="utf-8")
+            file.write_bytes(content.encode() if isinstance(content, str) else content)
             volumes.append(f"{file}:{path}")
         return volumes
 
@@ -857,7 +859,10 @@ def main(
     # A bridge without a MAC address borrows one from a member, and drops packets when that member is removed.
     run("ip link add name cluster address 02:00:00:00:00:01 type bridge")
     run(f"ip address add {GATEWAY}/16 dev cluster")
+    for address in (CREDENTIALS_ADDRESS, S3_ADDRESS):
+        run(f"ip address add {address}/32 dev cluster")
     run("ip link set cluster up")
+    options.store = BundleStore()
     steps = cluster_class(definitions, options)
     threading.Thread(target=serve_dns, args=[steps.nodes], daemon=True).start()
     for step in options.steps:

@@ -101,11 +101,13 @@ class RealCluster(Cluster):
     def check_repairs(self) -> None:
         """The CLI must learn that every node has the repairs, and the size of its heap."""
         api = ManagementApi.connect(url_of(self.nodes[0]), OPERATOR_KEY)
-        report = JvmReport(Repairs.APPLIED, 256, Repairs.APPLIED, service=Repairs.APPLIED)
+        report = JvmReport(Repairs.APPLIED, 256)
         expected = [report] * len(self.nodes)
 
         def have_all_reported() -> bool:
-            return [*read_jvms(api, SharedState.read(api), read_membership(api)).by_node.values()] == expected
+            return [
+                *read_jvms(api, SharedState.read(api), read_membership(api)).confirmed.values()
+            ] == expected
 
         self.wait_for("all nodes report the repairs", have_all_reported)
 

@@ -7,8 +7,12 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from attrs import frozen
-from launchers import evaluate_launcher
+from attrs import evolve, frozen
+from bundle_store import AGENT_VARIABLES, TASK_VARIABLES
+
+from aether_infra.bundle.archive import pack_bundle
+from aether_infra.cluster.node_settings import BUNDLE_PATH
+from aether_infra.kubernetes.names import BUNDLE
 
 SECRETS = {
     "AETHER_API_KEY": "own-key",
@@ -29,7 +33,7 @@ class NodeDefinition:
     host: str
     """Its host name."""
     containers: list[dict[str, Any]]
-    """Its containers, with two extra keys: `files` maps paths to contents, and `data` lists persistent directories."""
+    """Its containers, with two extra keys: `files` maps paths to text or bytes, and `data` lists persistent directories."""
     environment: Mapping[str, str]
     """Environment variables of the node."""
     dns_options: str = ""
@@ -41,7 +45,9 @@ class NodeDefinition:
 
 
 def read_core_nodes(stack: Mapping[str, Any]) -> list[NodeDefinition]:
-    """Read the core nodes from the Terraform JSON of a stack."""
+    """Read the core nodes from the Terraform JSON of a stack, or from a file of `released_stack.py`."""
+    if "nodes" in stack:
+        return list(map(_read_released, stack["nodes"][:-1]))
     resources = stack["resource"]
     if "aws_ecs_service" in resources:
         return _read_fargate(stack)
@@ -49,10 +55,22 @@ def read_core_nodes(stack: Mapping[str, Any]) -> list[NodeDefinition]:
 
 
 def read_worker(stack: Mapping[str, Any], name: str = "worker") -> NodeDefinition:
-    """Read a worker from the Terraform JSON of a Fargate stack."""
+    """Read a worker from the Terraform JSON of a Fargate stack, or from a file of `released_stack.py`."""
+    if "nodes" in stack:
+        return evolve(_read_released(stack["nodes"][-1]), id=name, host=name)
     resources = stack["resource"]
     (service,) = (each for each in resources["aws_ecs_service"].values() if "service_registries" not in each)
     return _read_task(stack, service, host=name)
+
+
+def _read_released(node: Mapping[str, Any]) -> NodeDefinition:
+    (container,) = node["containers"]
+    variables = container["environment"].items()
+    environment = {
+        name: value if isinstance(value, str) else SECRETS[value["secret"]] for name, value in variables
+    }
+    containers = [container | {"environment": environment}]
+    return NodeDefinition(**{**node, "containers": containers, "environment": environment})
 
 
 def _read_fargate(stack: Mapping[str, Any]) -> list[NodeDefinition]:
@@ -71,12 +89,13 @@ def _read_task(stack: Mapping[str, Any], service: Mapping[str, Any], host: str) 
     containers = json.loads(text[text.index("[") : text.rindex("]") + 1])
     for container in containers:
         values = {variable["name"]: _text(variable["value"]) for variable in container["environment"]}
-        secrets = {secret["name"]: _read_secret(resources, secret) for secret in container.get("secrets", [])}
+        secrets = {secret["name"]: SECRETS[secret["name"]] for secret in container.get("secrets", [])}
         values["JAVA_OPTS"] += SMALL_HEAP
-        container["environment"] = values | secrets
+        assert TASK_VARIABLES.keys() <= values.keys()
+        container["environment"] = values | secrets | TASK_VARIABLES | AGENT_VARIABLES
         container["data"] = [mount["containerPath"] for mount in container["mountPoints"]]
         for name in ("entryPoint", "command"):
-            container[name] = [_text(evaluate_launcher(_read_local(stack, word))) for word in container[name]]
+            container[name] = list(map(_text, container[name]))
     environment = containers[0]["environment"]
     groups = resources["aws_lb_target_group"].values()
     return NodeDefinition(
@@ -88,13 +107,6 @@ def _read_task(stack: Mapping[str, Any], service: Mapping[str, Any], host: str) 
     )
 
 
-def _read_secret(resources: Mapping[str, Any], secret: Mapping[str, str]) -> str:
-    """A key, or a program that the stack stores."""
-    if stored := re.search(r"keys\(.*?(aws_secretsmanager_secret_version)\.([\w-]+)", secret["valueFrom"]):
-        return resources[stored[1]][stored[2]]["secret_string_wo"]
-    return SECRETS[secret["name"]]
-
-
 def _read_host(resources: Mapping[str, Any], registry: str) -> str:
     """The host name of a service in AWS Cloud Map."""
     service = _follow(resources, registry)
@@ -104,7 +116,9 @@ def _read_host(resources: Mapping[str, Any], registry: str) -> str:
 def _read_kubernetes(resources: Mapping[str, Any]) -> list[NodeDefinition]:
     """The pods of the StatefulSet."""
     (stateful_set,) = resources["kubernetes_stateful_set_v1"].values()
-    (settings,) = (each for each in resources["kubernetes_config_map_v1"].values() if "data" in each)
+    (settings,) = (
+        each for each in resources["kubernetes_config_map_v1"].values() if "CORE_MAX" in each.get("data", ())
+    )
     (namespace,) = resources["kubernetes_namespace_v1"].values()
     spec = stateful_set["spec"]
     pod = spec["template"]["spec"]
@@ -117,6 +131,7 @@ def _read_kubernetes(resources: Mapping[str, Any]) -> list[NodeDefinition]:
         for volume in pod["volume"]
         for item in volume.get("config_map", {}).get("items", ())
     }
+    assert BUNDLE_PATH.startswith(f"{directories[BUNDLE]}/")
     domain = f"{namespace['metadata']['name']}.svc.cluster.local"
     nodes = []
     for number in range(int(spec["replicas"])):
@@ -127,10 +142,11 @@ def _read_kubernetes(resources: Mapping[str, Any]) -> list[NodeDefinition]:
         environment["JAVA_OPTS"] += SMALL_HEAP
         definition = {
             "name": container["name"],
-            "command": [_text(evaluate_launcher(word)) for word in container["command"]],
+            "command": list(map(_text, container["command"])),
             "environment": environment,
             "data": [mount["mount_path"] for mount in container["volume_mount"] if mount["name"] in claims],
-            "files": {path: settings["data"][key] for path, key in mounted.items()},
+            "files": {BUNDLE_PATH: pack_bundle()}
+            | {path: settings["data"][key] for path, key in mounted.items()},
             "stopTimeout": pod["termination_grace_period_seconds"],
         }
         nodes.append(
@@ -154,11 +170,6 @@ def _follow(resources: Mapping[str, Any], reference: str) -> Any:
     match = re.fullmatch(r"\$\{(\w+)\.([\w-]+)\.\w+}", reference)
     assert match, reference
     return resources[match[1]][match[2]]
-
-
-def _read_local(stack: Mapping[str, Any], text: str) -> str:
-    """A string with the template of each local value that it refers to."""
-    return re.sub(r"\$\{local\.([\w-]+)}", lambda found: stack["locals"][found[1]], text)
 
 
 def _text(text: str) -> str:

@@ -9,8 +9,7 @@ from pathlib import Path
 
 from local_cluster import API, WORK, Node, main
 from real_cluster import RealCluster, try_cli
-
-from aether_infra.cluster.java import pack_agent
+from repair_options import pack_agent
 
 
 def read_keys(node: Node) -> dict[str, str]:

@@ -13,7 +13,7 @@ OPTIONS = "-XX:TieredStopAtLevel=1 -javaagent:/app/erase.jar"
 
 @pytest.fixture
 def scenario(subtests, tmp_path):
-    def run(*steps, repairs=None):
+    def run(*steps, repairs=True):
         settings = {"java_options": OPTIONS, "garbage_collector": "g1", "repairs": repairs}
         stack = write_stack(FargateCluster, tmp_path / "stack.json", **settings)
         run_steps(subtests, "state_cluster.py", stack, "start", *steps)

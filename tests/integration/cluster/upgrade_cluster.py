@@ -1,4 +1,4 @@
-"""Further steps for `standalone_cluster.py`: the upgrade of a cluster of 0.14.0 that has forwarding workers."""
+"""Further steps for `standalone_cluster.py`: the upgrade of a cluster of 0.14.0."""
 
 from __future__ import annotations
 
@@ -9,13 +9,17 @@ import threading
 import time
 from pathlib import Path
 
-from local_cluster import API, FOREVER, Cluster, Node, log, main
+from local_cluster import API, FOREVER, Cluster, Node, log, main, read_definitions
 from probe_slice import DEMO, DEMO_JAR, change_version
 from real_cluster import CLI, try_cli
 from standalone_cluster import StandaloneCluster
 
+from aether_infra.operations.logs import CANNOT_START
+
 COMMIT_SECONDS = 15
 """Time for a write to reach a quorum. Aether repeats a lost one only after 30 s."""
+CAUSES = {"damaged": "its bundle is missing or damaged", "denied": "AccessDenied"}
+"""What a node logs for each fault of the store."""
 
 
 def count_members(node: Node) -> int:
@@ -32,6 +36,36 @@ class UpgradeCluster(StandaloneCluster):
             self.nodes[0], "app", "deploy", *files, "--timeout", "300", program=program
         ).check_returncode()
         self.application_path = "/hello/you"
+
+    def upgrade_with_faults(self, stack: str) -> None:
+        """Update the first node, whose bundle is damaged, then denied, and finally intact."""
+        first, *others = self.nodes
+        processes, (old,) = list(map(Node.java, others)), first.containers
+        first.definition = read_definitions(Path(stack))[0]
+        first.settings, first.may_restart = first.definition.environment, True
+        self.options.store.fault = "damaged"
+        first.stopping.set()
+        self.wait_for(f"{first.id} is replaced", lambda: first.containers != [old])
+        for fault in CAUSES:
+            self.options.store.fault = fault
+            self.wait_for(f"{first.id} reports a {fault} bundle", self.has_refused)
+        self.options.store.fault = ""
+        self.wait_until_healthy("the store corrected", len(others))
+        self.wait_for("the update may continue", lambda: first.containers[0].healthy)
+        first.may_restart = False
+        assert processes == list(map(Node.java, others)), "another node has restarted"
+
+    def has_refused(self) -> bool:
+        """Whether the first node has named the store's fault. Meanwhile, only the others may serve."""
+        first, *others = self.nodes
+        assert not any(each.healthy for each in first.containers), "the update would continue"
+        assert not first.serves("")
+        assert all(each.serves(self.application_path) for each in others)
+        lines = first.log.read_text("utf-8", "replace").splitlines()
+        return any(
+            line.startswith(CANNOT_START) and line.endswith(CAUSES[self.options.store.fault])
+            for line in lines
+        )
 
     def forwarding_worker(self) -> None:
         """Add a worker of the first stack. It restarts whenever it has lost most core nodes."""

@@ -11,7 +11,7 @@ import httpx
 import pytest
 from cluster_scenarios import NEEDS_REAL_NODES
 from identity_provider import Behavior, run_provider
-from repair_archives import unpack_repairs
+from repair_options import load_repairs
 from role_claims import ROLE_CLAIMS
 from servers import wait_for
 from single_node import KEY, build_with_router, run_node
@@ -38,15 +38,12 @@ def start(tmp_path_factory):
     @contextmanager
     def start(provider=None, *, is_repaired=True, **settings):
         directory = tmp_path_factory.mktemp("node")
-        agent = unpack_repairs(directory)
-        if not is_repaired:
-            (directory / "web-repairs.jar").unlink()
+        agent = load_repairs(directory, without="" if is_repaired else "web,service")
         tokens = {"security_mode": "jwt", "jwks_url": provider.url, "role_claim": "roles"} if provider else {}
         with (
             run_node(directory, agent, tables={"app-http": tokens | settings}, application=jar) as node,
             node.connect() as client,
         ):
-            assert ("service: applied" in (directory / "repairs.txt").read_text("utf-8")) == is_repaired
             wait_for(lambda: client.get("/health").is_success, "the application port")
             yield client
 

@@ -24,7 +24,7 @@ from cluster_scenarios import MARKS, NEEDS_REAL_NODES, NODE_JAR
 from doc_pages import ROOT
 from local_database import USER, Database, run_database
 from random_sql import generate_statements, join_statements
-from repair_archives import unpack_repairs
+from repair_options import load_repairs
 from servers import wait_for
 from single_node import KEY, Node, build_with_router, deploy_jar, run_node
 
@@ -128,7 +128,7 @@ def start(tmp_path_factory):
             "pool_config": {"max_connections": POOL_SIZE},
         }
         options = [
-            unpack_repairs(directory, has_service=is_repaired),
+            load_repairs(directory, without="" if is_repaired else "service"),
             f"-Daether.infra.transaction.idle.seconds={IDLE_SECONDS}",
         ]
         with (
@@ -137,7 +137,6 @@ def start(tmp_path_factory):
             ) as node,
             node.connect() as client,
         ):
-            assert ("service: applied" in (directory / "repairs.txt").read_text("utf-8")) == is_repaired
             client.headers["X-API-Key"] = KEY
             service = Service(node, client, jar, database, name)
             wait_for(lambda: service.query("SELECT 'up' AS v") == "up", "the slice")

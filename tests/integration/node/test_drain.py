@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gzip
 import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
@@ -10,9 +9,9 @@ from http.client import HTTPResponse
 from pathlib import Path
 
 import pytest
-from aether_infra.cluster.java import read_repair_agent
 from cluster_scenarios import NEEDS_REAL_NODES
 from haproxy import read_response
+from repair_options import load_repairs
 from servers import wait_for
 from single_node import KEY, Node, run_node
 
@@ -59,8 +58,7 @@ def test_without_the_repairs_a_node_passes_the_check_but_fails_requests_when_it_
 
 
 def test_a_node_drains_returns_and_stops_without_an_error(tmp_path: Path, cleanup: ExitStack) -> None:
-    (tmp_path / "repairs.jar").write_bytes(gzip.decompress(read_repair_agent()))
-    options = ("-javaagent:repairs.jar=repairs.txt", f"-Daether-infra.drain={tmp_path}")
+    options = (load_repairs(tmp_path), f"-Daether-infra.drain={tmp_path}")
     node = cleanup.enter_context(run_node(tmp_path, *options))
     assert (tmp_path / "repairs.txt").read_text() == "loaded\napplied\n"
     busy, idle = (cleanup.enter_context(connect(node)) for _ in range(2))

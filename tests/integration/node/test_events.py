@@ -17,7 +17,7 @@ from attrs import frozen
 from cluster_scenarios import NEEDS_REAL_NODES, NODE_JAR
 from compile_java import find_jdk
 from event_slices import PUBLISHES, SUBSCRIBES, TOPIC, Builder, Part, count_deliveries, find_faults
-from repair_archives import unpack_repairs
+from repair_options import load_repairs
 from servers import wait_for
 from single_node import KEY, Node, run_node
 
@@ -79,7 +79,9 @@ class Club:
 def running(request, tmp_path_factory) -> Iterator[Club]:
     directory = tmp_path_factory.mktemp("events")
     builder = Builder.compile(directory, find_jdk() / "bin/javac", NODE_JAR)
-    with run_node(directory, unpack_repairs(directory, has_service=request.param), tables=TOPIC) as node:
+    with run_node(
+        directory, load_repairs(directory, without="" if request.param else "service"), tables=TOPIC
+    ) as node:
         yield Club(node, builder, request.param)
 
 
@@ -167,19 +169,19 @@ def test_releases_without_a_copy_lose_no_confirmed_event(club):
     assert (lost, [each for each in repeated if each[1] in confirmed]) == ([], [])
 
 
-def publish_remotely(directory, *, has_service):
+def publish_remotely(directory, *, without=""):
     source = Path(__file__).with_name("PublishRemotely.java")
     tools = find_jdk() / "bin"
     subprocess.run(
         [tools / "javac", "-proc:none", "-cp", NODE_JAR, "-d", directory, source], check=True, timeout=300
     )
-    command = [tools / "java", unpack_repairs(directory, has_service=has_service)]
+    command = [tools / "java", load_repairs(directory, without=without)]
     command += ["-cp", f"{NODE_JAR}{os.pathsep}{directory}", source.stem]
     return dict(re.findall(r"RESULT (\w+) (.+)", subprocess.check_output(command, text=True, timeout=300)))
 
 
 def test_an_event_for_another_node_is_confirmed_only_if_it_has_arrived(tmp_path):
-    assert publish_remotely(tmp_path, has_service=True) == {
+    assert publish_remotely(tmp_path) == {
         "received": "sent 1, confirmed",
         "subscriber_fails": "sent 1, confirmed",
         "instance_is_gone": "sent 1, failed",
@@ -190,6 +192,6 @@ def test_an_event_for_another_node_is_confirmed_only_if_it_has_arrived(tmp_path)
 
 
 def test_without_the_repairs_every_event_for_another_node_is_confirmed(tmp_path):
-    outcomes = publish_remotely(tmp_path, has_service=False)
+    outcomes = publish_remotely(tmp_path, without="service")
     assert outcomes["instance_is_gone"] == outcomes["node_is_silent"] == "sent 1, confirmed"
     assert outcomes["third_node_has_unloaded"] == outcomes["all_nodes_have_unloaded"] == "sent 0, confirmed"

@@ -12,7 +12,7 @@ import pytest
 from cluster_scenarios import NEEDS_REAL_NODES, NODE_JAR
 from compile_java import find_jdk
 from doc_pages import ROOT
-from repair_archives import unpack_repairs
+from repair_options import load_repairs
 from single_node import KEY, run_node
 
 from aether_infra.applications.bug_checks.own_classes import NODE_PACKAGES, list_classes
@@ -132,7 +132,7 @@ def test_the_rejected_builds_go_wrong_if_they_are_allowed(tmp_path, monkeypatch)
     blueprint = tmp_path / "blueprint.jar"
     blueprint.write_bytes(Blueprint("com.example:shop:1.0.0", {}, {}).with_slices(instances).jar)
     jars = [str(SHOP / f"shop-{name}-1.0.0.jar") for name in ("teams", "labels")]
-    with run_node(tmp_path, unpack_repairs(tmp_path)) as node, node.connect() as client:
+    with run_node(tmp_path, load_repairs(tmp_path)) as node, node.connect() as client:
         assert run(["app", "deploy", str(blueprint), *jars, "--url", node.url, "--allow-defects"]) == 0
         client.headers["X-API-Key"] = KEY
         assert client.delete("/teams/1/42").json() == {"text": "Membership[userId=1, teamId=42]"}

@@ -8,7 +8,7 @@ import pytest
 from attrs import frozen
 from cluster_scenarios import MARKS, NEEDS_REAL_NODES
 from local_database import USER, Database, run_database
-from repair_archives import unpack_repairs
+from repair_options import load_repairs
 from single_node import DEMO_JAR, KEY, Node, run_node
 
 from aether_infra.applications.jars import Blueprint
@@ -56,7 +56,7 @@ def application(tmp_path_factory):
         patch.setenv("AETHER_API_KEY", KEY)
         url = f"postgresql://127.0.0.1:{database.port}/postgres"
         tables = {"database": {"async_url": url, "username": USER, "password": "unused"}}
-        with run_node(directory, unpack_repairs(directory), tables=tables) as node:
+        with run_node(directory, load_repairs(directory), tables=tables) as node:
             yield Application(node, database)
 
 

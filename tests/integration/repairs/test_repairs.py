@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gzip
 import os
 import re
 import subprocess
@@ -12,12 +11,12 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import pytest
-from aether_infra.cluster.java import pack_agent, read_repair_agent
 from attrs import evolve, frozen
 from cluster_scenarios import MARKS, NEEDS_REAL_NODES, NODE_JAR
 from compile_java import find_jdk
-from previous_release import NO_HISTORY, has_release
-from released_agent import WITH_COLLISIONS, read_released_agent
+from repair_options import load_repairs
+
+from aether_infra.bundle.archive import REPAIRS_JAR
 
 pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
 ONLY_LOOPBACK = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
@@ -35,15 +34,14 @@ class Lab:
 
     @property
     def class_path(self) -> str:
-        return os.pathsep.join(map(str, [NODE_JAR, self.directory, self.directory / "agent.jar"]))
+        return os.pathsep.join(map(str, [NODE_JAR, self.directory, REPAIRS_JAR]))
 
     def run(self, experiment: str, *, without: str = "", **settings: object) -> dict[str, int]:
-        agent = f"control.jar={without}" if without else f"agent.jar={self.directory}/report.txt"
         command = [
             *ONLY_LOOPBACK,
             *self.wrapper,
             find_jdk() / "bin/java",
-            f"-javaagent:{self.directory}/{agent}",
+            load_repairs(self.directory, without=without),
         ]
         command += ["-Xmx2g", "-XX:+UseSerialGC", "-Djava.net.preferIPv4Stack=true", "-cp", self.class_path]
         command += [*(f"-D{name}={value}" for name, value in settings.items()), "Lab", experiment]
@@ -57,8 +55,6 @@ class Lab:
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory) -> Lab:
     lab = Lab(tmp_path_factory.mktemp("lab"))
-    (lab.directory / "agent.jar").write_bytes(gzip.decompress(read_repair_agent()))
-    (lab.directory / "control.jar").write_bytes(pack_agent("repairs.AllBut", {}))
     sources = Path(__file__).with_name("experiments").glob("*.java")
     command = [find_jdk() / "bin/javac", "-proc:none", "-cp", lab.class_path, "-d", lab.directory, *sources]
     subprocess.run(command, check=True, timeout=300)
@@ -206,7 +202,7 @@ def test_carriers_leave_threads_for_the_node_under_a_pid_limit(limited_lab):
     settings = {"jdk.virtualThreadScheduler.parallelism": 256}
     repaired = limited_lab.run("FewThreads", **settings)
     assert (repaired["responses"], repaired["threads"]) == (300, 100)
-    *_, outcome, carriers = (limited_lab.directory / "report.txt").read_text().splitlines()
+    *_, carriers, outcome = (limited_lab.directory / "repairs.txt").read_text().splitlines()
     assert outcome == "applied"
     assert re.match(f"carriers: .*only {repaired['carriers']} of 256 can start", carriers)
     assert limited_lab.run("FewThreads", without="carriers", seconds=5, **settings)["threads"] < 100
@@ -229,18 +225,6 @@ def test_writes_that_overlap_are_all_applied_and_confirmed(lab):
     assert {repaired[name] for name in list_faults(repaired)} == {0}
     control = lab.run("OverlappingWrites", without="writes")
     assert min(control["stop_lost"], control["neighbors_lost"], control["equal_unconfirmed"]) > 0
-
-
-@pytest.mark.skipif(not has_release(WITH_COLLISIONS), reason=NO_HISTORY)
-@pytest.mark.parametrize("nodes", [3, 5])
-def test_writes_fail_no_more_often_in_a_mixed_cluster(lab, tmp_path, nodes):
-    """Each figure ends with the number of nodes that have the released agent."""
-    agent = tmp_path / "agent.jar"
-    agent.write_bytes(gzip.decompress(read_released_agent()))
-    figures = lab.run("OverlappingWrites", nodes=nodes, other_agent=agent)
-    assert figures[f"release_lost_{nodes}"] > 0 == figures["release_lost_0"]
-    for name in list_faults(figures):
-        assert figures[name] <= figures[f"{name.rpartition('_')[0]}_{nodes}"], name
 
 
 def test_rounds_end_whenever_a_quorum_runs(lab):

@@ -67,7 +67,7 @@ class EventCluster(ProductionCluster):
         self.program = ["env", f"PYTHONPATH={source}", sys.executable, *CLI] if source else CLI
 
     def use_plain_subscriber(self) -> None:
-        """Release only what 0.13.0 can: one subscriber, which calls no slice."""
+        """Release only what works without the repairs: one subscriber, which calls no slice."""
         self.callers = False
 
     def release_events(self) -> str:
@@ -86,17 +86,11 @@ class EventCluster(ProductionCluster):
         for _ in range(int(times)):
             assert COPY_SERVES in self.release_events()
 
-    def release_without_repairs(self) -> None:
-        assert "events could arrive twice without the service repairs" in self.release_events()
-
     def expect_repairs(self) -> None:
         api = ManagementApi(url_of(self.nodes[0]), OPERATOR_KEY)
-
-        def have_repairs() -> bool:
-            jvms = read_jvms(api, SharedState.read(api), read_membership(api))
-            return bool(jvms.by_node) and not jvms.without_service_repairs
-
-        self.wait_for("repairs", have_repairs)
+        self.wait_for(
+            "repairs", lambda: read_jvms(api, SharedState.read(api), read_membership(api)).have_repairs
+        )
 
     def publish(self) -> None:
         """Publish events on all nodes from now on."""
@@ -149,9 +143,6 @@ class EventCluster(ProductionCluster):
 
     def expect_each_once(self) -> None:
         assert self.count_events()[:2] == (0, 0)
-
-    def expect_none_twice(self) -> None:
-        assert self.count_events()[1] == 0
 
     def expect_losses(self) -> None:
         assert self.count_events()[0] > 0

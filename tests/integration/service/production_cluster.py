@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import base64
 import copy
-import gzip
 import itertools
-import re
 import threading
 import time
 from collections import Counter
@@ -15,10 +12,8 @@ from contextlib import contextmanager
 from http import HTTPStatus
 from pathlib import Path
 
-from aether_infra.cluster.repairs import ARCHIVES
 from attrs import evolve
 from database_steps import OBSERVATION_SECONDS, DatabaseSteps
-from faults import find_root
 from local_cluster import API, Node, log
 from probe_slice import DEMO_JAR, SLICES, change_version, compile_demo, replace_constant, write_jar
 from real_cluster import try_cli
@@ -27,7 +22,6 @@ from stacks import NodeDefinition
 from standalone_cluster import StandaloneCluster
 
 from aether_infra.applications.jars import Blueprint
-from aether_infra.cluster.markers import REPAIRS_VARIABLE
 
 COLLISION = "BatchId collision"
 REJECTION = "password authentication failed"
@@ -121,20 +115,6 @@ class ProductionCluster(DatabaseSteps, StandaloneCluster):
         assert not stack
         for node, definition in zip(self.nodes, self.definitions, strict=True):
             self.replace(node, definition)
-
-    def use_agent(self, file: str) -> None:
-        """Replace the next core node with one that has the repairs of another release."""
-        agent = base64.b64encode(Path(file).read_bytes()).decode()
-        node = next(each for each in self.nodes if each.settings[REPAIRS_VARIABLE] != agent)
-        archives = {each.variable: "" for each in ARCHIVES} | {REPAIRS_VARIABLE: agent}
-        definition = change_environment(node.definition, **archives)
-        [container] = definition.containers
-        assignment = re.compile(r"(?m)^AETHER_INFRA_\w*REPAIRS\w*=.*\n")
-        container["command"] = [assignment.sub("", word) for word in container["command"]]
-        self.replace(node, definition)
-        files = find_root(node.containers[0]) / "tmp"
-        assert (files / "repair-agent.jar").read_bytes() == gzip.decompress(base64.b64decode(agent))
-        assert "applied" in (files / "repair-agent.txt").read_text("utf-8").split()
 
     def warm_up(self) -> None:
         """Wait until the slice autoscaler could act."""

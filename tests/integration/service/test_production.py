@@ -12,8 +12,6 @@ from pathlib import Path
 import pytest
 from cluster_scenarios import MARKS, NEEDS_REAL_NODES, run_steps, write_stack
 from doc_pages import ROOT, blocks
-from previous_release import NO_HISTORY, has_release
-from released_agent import WITH_COLLISIONS, read_released_agent
 from steps import Roll, Step, Stress
 
 from aether_infra.aws.constructs.fargate import FargateCluster
@@ -71,11 +69,3 @@ def test_a_wrong_password_stops_an_update_at_the_first_node(scenario, repairs, t
 def test_ten_releases_log_no_collision(scenario, core_nodes):
     steps = [Stress("release_next", "10"), Stress("expect_no_collision"), Stress("expect_no_copy")]
     scenario(*steps, core_nodes=core_nodes)
-
-
-@pytest.mark.skipif(not has_release(WITH_COLLISIONS), reason=NO_HISTORY)
-def test_a_mixed_cluster_releases_with_either_majority(scenario, tmp_path):
-    agent = tmp_path / "released.jar.gz"
-    agent.write_bytes(read_released_agent())
-    mix = [Stress("use_agent", str(agent)), Stress("release_next", "2")]
-    scenario(*mix, *mix, Roll(), RELEASE, Stress("expect_no_copy"))

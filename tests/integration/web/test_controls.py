@@ -7,7 +7,7 @@ import socket
 import pytest
 from cluster_scenarios import NEEDS_REAL_NODES
 from haproxy import read_response
-from repair_archives import unpack_repairs
+from repair_options import load_repairs
 from servers import wait_for
 from single_node import KEY, run_node
 from web_slices import JARS
@@ -28,9 +28,7 @@ def is_repaired(request):
 @pytest.fixture(scope="module")
 def client(is_repaired, tmp_path_factory):
     directory = tmp_path_factory.mktemp("node")
-    agent = unpack_repairs(directory)
-    if not is_repaired:
-        (directory / "web-repairs.jar").unlink()
+    agent = load_repairs(directory, without="" if is_repaired else "web,service")
     instances = {f"com.example:shop-{name}:1.0.0": 1 for name in SLICES}
     blueprint = directory / "blueprint.jar"
     blueprint.write_bytes(Blueprint("com.example:shop:1.0.0", {}, {}).with_slices(instances).jar)

@@ -2,41 +2,30 @@
 
 from __future__ import annotations
 
-import json
-import os
 import subprocess
-import sys
 from functools import partial
 from pathlib import Path
 from zipfile import ZipFile
 
 import pytest
 import random_routes
-from cluster_scenarios import MARKS, NEEDS_REAL_NODES, NODE_JAR, run_steps
-from previous_release import NO_HISTORY, ROOT, extract_release, has_release
+from cluster_scenarios import MARKS, NEEDS_REAL_NODES, NODE_JAR, run_steps, write_stack
+from doc_pages import ROOT
+from released_stack import NEEDS_RELEASE, write_released_stack
 from steps import Roll, Step, Stress
 from web_requests import ORIGIN, PUBLIC_ROUTES
 from web_slices import JARS, build_all
 
-pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
-WITHOUT_WEB_REPAIRS = "0.12.0"
-WEB = {"public_routes": [*PUBLIC_ROUTES, f"{random_routes.OPEN_PREFIX}*"], "cors_origins": [ORIGIN]}
-TOKENS = {"security_mode": "jwt", "jwks_url": "${env:JWKS_URL}", "issuer": "login", "audience": "shop"}
-WRITE_STACK = """
-import json, pathlib, sys
 from aether_infra.aws import FargateCluster
-from cluster_scenarios import write_stack
 
-write_stack(FargateCluster, pathlib.Path(sys.argv[1]), **json.loads(sys.argv[2]))
-"""
-
-
-def write_stack(path, checkout=ROOT, **settings):
-    defaults = {"worker_mode": "standalone", "max_nodes": 4, "java_options": "-XX:TieredStopAtLevel=1"}
-    environment = os.environ | {"PYTHONPATH": f"{checkout}/constructs:{checkout}/tests/support"}
-    command = [sys.executable, "-c", WRITE_STACK, path, json.dumps(defaults | settings)]
-    subprocess.run(command, env=environment, check=True, timeout=600)
-    return path
+pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
+WEB = {
+    "max_nodes": 4,
+    "java_options": "-XX:TieredStopAtLevel=1",
+    "public_routes": [*PUBLIC_ROUTES, f"{random_routes.OPEN_PREFIX}*"],
+    "cors_origins": [ORIGIN],
+}
+TOKENS = {"security_mode": "jwt", "jwks_url": "${env:JWKS_URL}", "issuer": "login", "audience": "shop"}
 
 
 @pytest.fixture(scope="module")
@@ -54,19 +43,20 @@ def scenario(subtests, patched_jar):
 @pytest.mark.parametrize("callers", ["keys", "tokens"])
 def test_every_node_gives_the_right_responses_with_and_without_haproxy(callers, scenario, tmp_path):
     settings = {"app-http": TOKENS} if callers == "tokens" else {}
-    stack = write_stack(tmp_path / "stack.json", **WEB, settings=settings, max_concurrent_requests=32)
+    stack = write_stack(
+        FargateCluster, tmp_path / "stack.json", **WEB, settings=settings, max_concurrent_requests=32
+    )
     scenario(stack, Step.START, *map(Stress, ["release", "check_table", "check_management_api", "browse"]))
 
 
-@pytest.mark.skipif(not has_release(WITHOUT_WEB_REPAIRS), reason=NO_HISTORY)
+@NEEDS_RELEASE
 def test_no_check_is_skipped_during_the_upgrade_and_releases(scenario, tmp_path):
-    extract_release(WITHOUT_WEB_REPAIRS, tmp_path, "constructs", "tests/support")
     scenario(
-        write_stack(tmp_path / "old.json", tmp_path),
+        write_released_stack(tmp_path / "old.json", worker_mode="standalone", **WEB),
         Step.START,
         Stress("release"),
         Stress("watch"),
-        Roll(to=write_stack(tmp_path / "new.json", **WEB)),
+        Roll(to=write_stack(FargateCluster, tmp_path / "new.json", **WEB)),
         Stress("check_table"),
         Stress("release", "2.0.0"),
         Stress("use_cli", str(tmp_path / "constructs")),
@@ -75,18 +65,11 @@ def test_no_check_is_skipped_during_the_upgrade_and_releases(scenario, tmp_path)
     )
 
 
-@pytest.mark.parametrize(
-    ("settings", "step"),
-    [
-        pytest.param(WEB, "compare_with_reference", id="repaired"),
-        pytest.param({"repairs": False}, "compare_with_prediction", id="unrepaired"),
-    ],
-)
-def test_random_routes(settings, step, scenario, tmp_path):
+def test_random_routes(scenario, tmp_path):
     """This one also needs Aether's SDK 1.0.0-alpha in Maven's local repository."""
     random_routes.build_slices(random_routes.generate_routes(random_routes.SEED), tmp_path / "routes")
-    stack = write_stack(tmp_path / "stack.json", **settings)
-    scenario(stack, Step.START, Stress("deploy_random"), Stress(step))
+    stack = write_stack(FargateCluster, tmp_path / "stack.json", **WEB)
+    scenario(stack, Step.START, Stress("deploy_random"), Stress("compare_with_reference"))
 
 
 def test_the_jars_are_those_of_their_sources_and_of_the_manual(tmp_path):

@@ -32,8 +32,6 @@ from service_cluster import BACKOFFICE_KEY, SECRETS
 from web_requests import ALLOW_ORIGIN, EXCEPTIONS, ITEM, ORIGIN, OTHER_ORIGIN, Row, list_rows, preflight
 from web_slices import JARS
 
-from aether_infra.applications.bug_checks.route_faults import FaultKind, find_route_faults
-
 KEYS = {"client": stacks.SECRETS["AETHER_CLIENT_KEY"], "admin": BACKOFFICE_KEY, "stranger": "unknown-key"}
 GUARDED = [
     Row("GET /users/salaries", 403),
@@ -90,7 +88,7 @@ class WebCluster(Cluster):
         """Run the CLI from a directory with another release. Default: this one."""
         self.program = ["env", f"PYTHONPATH={source}", sys.executable, *CLI] if source else CLI
 
-    def deploy_jars(self, application: str, jars: list[Path], *options: str) -> str:
+    def deploy_jars(self, application: str, jars: list[Path], *options: str) -> None:
         artifacts = list(map(read_artifact, jars))
         blueprint = self.options.logs / "blueprint.toml"
         slices = "".join(f'[[slices]]\nartifact = "{each}"\ninstances = 3\n' for each in artifacts)
@@ -109,7 +107,6 @@ class WebCluster(Cluster):
             program=self.program,
         )
         done.check_returncode()
-        return done.stdout + done.stderr
 
     def release(self, version: str = "1.0.0") -> None:
         """Deploy the shop. Version 2.0.0 moves a route with a role to a path that a parameter matched before."""
@@ -139,7 +136,7 @@ class WebCluster(Cluster):
         for node in self.all_nodes:
             for port in {node.application_port, node.aether_port}:
                 with connect(node, port) as connection:
-                    for row in list_rows(only_forwards=False):
+                    for row in list_rows():
                         count += 1
                         problems += [
                             f"{node.id}:{port} {str(row)[:150]}: {each}"
@@ -233,21 +230,18 @@ class WebCluster(Cluster):
             with suppress(OSError, http.client.HTTPException), connect(node) as connection:
                 response, text = self.send(connection, row)
                 if node.containers is containers:
-                    is_repaired = "AETHER_INFRA_PUBLIC_ROUTES" in containers[0].environment
-                    self.outcomes[is_repaired, judge(row, response.status, text)] += 1
+                    is_upgraded = "AETHER_INFRA_BUNDLE_URL" in containers[0].environment
+                    self.outcomes[is_upgraded, judge(row, response.status, text)] += 1
 
     def expect_no_breach(self) -> None:
-        log(f"by whether the node has the repairs: {dict(self.outcomes)}")
+        log(f"by whether the node has upgraded: {dict(self.outcomes)}")
         assert self.outcomes[True, "denied"]
-        assert self.outcomes[False, "skipped role"], "the control shows no fault"
-        assert not self.outcomes[True, "skipped role"]
-        assert not self.outcomes[True, "no key"] + self.outcomes[False, "no key"]
+        assert self.outcomes[False, "denied"]
+        assert not {outcome for _, outcome in self.outcomes} & {"skipped role", "no key"}
 
     def deploy_random(self) -> None:
         self.routes = random_routes.generate_routes(SEED)
-        self.deploy_output = self.deploy_jars(
-            "routes", sorted(self.options.logs.glob("routes/target/routes-[a-z]*-1.0.0.jar"))
-        )
+        self.deploy_jars("routes", sorted(self.options.logs.glob("routes/target/routes-[a-z]*-1.0.0.jar")))
 
     def ask_random(self, node: Node) -> Iterator[tuple]:
         """Yield each request with the routes that it is meant for, the right responses, and the node's."""
@@ -264,46 +258,14 @@ class WebCluster(Cluster):
     def compare_with_reference(self) -> None:
         for node in self.all_nodes:
             results = list(self.ask_random(node))
-            wrong = [
-                (row, got)
-                for row, selected, got in results
-                if got not in list_right(row, selected, OPEN_PREFIX)
-            ]
+            wrong = [(row, got) for row, selected, got in results if got not in list_right(row, selected)]
             log(f"{node.id}: {len(wrong)} of {len(results)} differ; {Counter(got[0] for *_, got in results)}")
             assert not wrong, wrong[:20]
 
-    def compare_with_prediction(self) -> None:
-        """`app deploy` must have named every route that a node without the repairs gets wrong."""
-        predicted = {(fault.route, fault.kind) for fault in find_route_faults(self.routes)}
-        handlers = {route.handler: route for route in self.routes}
-        seen, missed = Counter(), []
-        for node in self.all_nodes:
-            for row, selected, got in self.ask_random(node):
-                if got in list_right(row, selected, "none") or (not selected and got[0] != 200):
-                    continue
-                ran = handlers.get(got[1].partition(",")[0])
-                if ran and ran.role and row.caller != "admin":
-                    kind, candidates = "skipped role", {(ran, FaultKind.SKIPPED_ROLE)}
-                elif not selected or "%2" in row.request:
-                    kind, candidates = "surplus", set(itertools.product([ran, *selected], FaultKind))
-                else:
-                    kind, candidates = (
-                        "other",
-                        set(itertools.product(selected, set(FaultKind) - {FaultKind.SURPLUS_SEGMENTS})),
-                    )
-                seen[kind] += 1
-                if not candidates & predicted:
-                    missed.append((row, got, selected))
-        log(f"wrong responses: {dict(seen)}; not predicted: {len(missed)}")
-        assert len(seen) == 3
-        assert not missed, missed[:20]
-        named = {route for route, kind in predicted if kind != FaultKind.SURPLUS_SEGMENTS}
-        assert not [route for route in named if str(route) not in self.deploy_output]
 
-
-def list_right(row: Row, selected: list, open_prefix: str) -> list[tuple[int, str]]:
+def list_right(row: Row, selected: list) -> list[tuple[int, str]]:
     path = row.request.split()[1]
-    return random_routes.list_responses(selected, f"{path}/", row.caller, open_prefix)
+    return random_routes.list_responses(selected, f"{path}/", row.caller, OPEN_PREFIX)
 
 
 def judge(row: Row, status: int, text: str) -> str:

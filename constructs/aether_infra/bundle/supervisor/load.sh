@@ -5,7 +5,7 @@
 
 LOADED_SCRIPTS=''
 load() { # scripts
-    for loaded_script; do
+    for loaded_script in "$@"; do
         LOADED_SCRIPTS="$LOADED_SCRIPTS $loaded_script"
         . "$SUPERVISOR/$loaded_script"
     done

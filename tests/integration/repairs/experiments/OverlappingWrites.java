@@ -1,29 +1,20 @@
-import java.nio.file.Path;
 import java.util.*;
 import java.util.concurrent.Callable;
 import java.util.function.BooleanSupplier;
 
-/**
- * Healthy consensus engines get writes that overlap. For each kind, it counts the schedules with a fault.
- *
- * <p>With the setting `other_agent`, it tries each number of nodes that run that agent instead of this JVM's.
- */
+/** Healthy consensus engines get writes that overlap. For each kind, it counts the schedules with a fault. */
 final class OverlappingWrites implements Callable<Map<String, Number>> {
     private record Write(int node, String content) {}
 
     private final int size = Integer.getInteger("nodes", 3);
     private final Map<String, Number> figures = new TreeMap<>();
-    private Class<?> otherNode;
 
     public Map<String, Number> call() throws Exception {
-        String agent = System.getProperty("other_agent");
-        if (agent == null) {
-            runAll("", 0);
-            return figures;
-        }
-        otherNode = new OtherAgent(Path.of(agent)).loadClass("SimulatedNode");
-        for (int others = 0; others <= size; others++) {
-            runAll("_" + others, others);
+        for (var kind : listKinds().entrySet()) {
+            for (int seed = 0; seed < Integer.getInteger("seeds", 100); seed++) {
+                run(form(seed), kind.getValue()).forEach((fault, occurs) ->
+                    figures.merge(kind.getKey() + "_" + fault, occurs ? 1 : 0, (sum, one) -> sum.intValue() + one.intValue()));
+            }
         }
         return figures;
     }
@@ -41,21 +32,10 @@ final class OverlappingWrites implements Callable<Map<String, Number>> {
             "release", release);
     }
 
-    private void runAll(String suffix, int others) throws Exception {
-        for (var kind : listKinds().entrySet()) {
-            for (int seed = 0; seed < Integer.getInteger("seeds", 100); seed++) {
-                run(form(seed, others), kind.getValue()).forEach((fault, occurs) ->
-                    figures.merge(kind.getKey() + "_" + fault + suffix, occurs ? 1 : 0, (sum, one) -> sum.intValue() + one.intValue()));
-            }
-        }
-    }
-
-    /** The nodes with the other agent change with the seed, so that both kinds of nodes submit each write. */
-    private Simulation form(int seed, int others) throws Exception {
+    private Simulation form(int seed) throws Exception {
         var simulation = new Simulation(size, seed);
         for (int number = 0; number < size; number++) {
-            Class<?> type = (number + seed) % size < others ? otherNode : SimulatedNode.class;
-            simulation.nodes[number] = (Simulation.Node) type.getConstructor(Simulation.class, int.class).newInstance(simulation, number);
+            simulation.nodes[number] = new SimulatedNode(simulation, number);
         }
         simulation.form();
         return simulation;

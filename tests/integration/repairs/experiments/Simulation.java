@@ -1,11 +1,7 @@
 import java.util.*;
 import java.util.function.BooleanSupplier;
 
-/**
- * Connects consensus engines on one thread. A seed chooses which connection delivers its next message.
- *
- * <p>It uses no class of Aether, so each engine can have its own class loader, with other repairs.
- */
+/** Connects consensus engines on one thread. A seed chooses which connection delivers its next message. */
 public final class Simulation {
     public interface Node {
         /** Returns whether the write has been confirmed. */

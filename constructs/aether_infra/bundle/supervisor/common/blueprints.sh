@@ -1,6 +1,6 @@
 # Apply and delete blueprints on this node.
 #
-# Reads: API_APPLY_BLUEPRINT API_BLUEPRINT API_DROPS_ROUTES
+# Reads: API_APPLY_BLUEPRINT API_BLUEPRINT API_DROPS_ROUTES SUPERVISOR
 # Sets: nothing
 
 apply_blueprint() { # id, and '' if the autoscaler may lower the counts; standard input has `SLICE INSTANCES`

@@ -1,6 +1,6 @@
 # Read JSON documents, mostly from standard input.
 #
-# Reads: nothing
+# Reads: SUPERVISOR
 # Sets: nothing
 
 # Print a line for each scalar: its keys and indexes, then the value, separated by tabs.

@@ -2,7 +2,7 @@
 #
 # Nodes and the CLI communicate through these keys: see `cluster/protocol.py`.
 #
-# Reads: API_CONFIG API_CONFIG_OVERRIDES KEY_LOCK MAX_LOCK_SECONDS last_locks locks overrides
+# Reads: API_CONFIG API_CONFIG_OVERRIDES KEY_LOCK MAX_LOCK_SECONDS SUPERVISOR last_locks locks overrides
 # Sets: expired_locks last_locks locks overrides
 
 # Sets `overrides`, `locks` and `expired_locks`. Locks expire when none has changed for the time that their values state.
@@ -12,7 +12,9 @@ read_overrides() {
     locks=$(printf '%s\n' "$overrides" | grep "^$KEY_LOCK\.") expired_locks=''
     if [ "$locks" != "$last_locks" ]; then last_locks=$locks locks_renewed_at=$(now); fi
     if [ -z "$locks" ]; then return; fi
-    if echo "$locks" | awk -v age="$(seconds_since "$locks_renewed_at")" -v fallback="$MAX_LOCK_SECONDS" -f "$SUPERVISOR/common/locks-expired.awk"; then
+    if echo "$locks" |
+        awk -v age="$(seconds_since "$locks_renewed_at")" -v fallback="$MAX_LOCK_SECONDS" \
+            -f "$SUPERVISOR/common/locks-expired.awk"; then
         expired_locks=$(echo "$locks" | cut -f 1) locks=''
     fi
 }

@@ -2,7 +2,7 @@
 #
 # Reads: ADMIN_REQUEST_TIMEOUT AETHER_API_KEY AETHER_API_KEYS AETHER_CLIENT_KEY API_ACTIVE_STATE API_LIFECYCLE
 #   API_STATUS CLUSTER_PEERS CORE_MAX HEALTH_PORT HTTP_ERROR LIVENESS_PATH MANAGEMENT_PORT NODE_ID REQUEST_TIMEOUT
-#   WGET_KEY_FILE WRITE_TIMEOUT core core_peers earlier is_core later later_count others own_path voter_hosts
+#   SUPERVISOR WGET_KEY_FILE WRITE_TIMEOUT core core_peers earlier is_core later later_count others own_path voter_hosts
 # Sets: HTTP_ERROR TIMED_OUT WGET_KEY_FILE core core_peers earlier is_core later later_count leader members others
 #   own_host position voter_hosts
 

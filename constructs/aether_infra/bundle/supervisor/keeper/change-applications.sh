@@ -1,7 +1,7 @@
 # Carry out the actions that `plan-applications.awk` plans.
 #
 # Reads: API_DEPLOY_BLUEPRINT API_SCALE APPLICATIONS COPY_PATTERN FAST_INTERVAL KEY_APPLIED KEY_DESIRED KEY_EPOCH
-#   OWN_GROUP UPDATES_IN_PLACE connected_count record
+#   OWN_GROUP SUPERVISOR UPDATES_IN_PLACE connected_count record
 # Sets: record
 
 # Writes the next generation of `record`, with the running versions of some applications.
@@ -9,7 +9,9 @@ adopt_applications() { # `have` facts, ids of the applications
     next_generation=$(($(generation_of "$record") + 1))
     if is_newer "$(override "$KEY_EPOCH")" "$next_generation"; then next_generation=$(override "$KEY_EPOCH"); fi
     record=$(printf '%s\n' "$(record_rows "$record")" "$1" |
-        awk -v generation="$next_generation" -v adopted="$2" -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" -f "$SUPERVISOR/keeper/adopt-applications.awk")
+        awk -v generation="$next_generation" -v adopted="$2" \
+            -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
+            -f "$SUPERVISOR/keeper/adopt-applications.awk")
     set_override "$KEY_DESIRED" "$record"
 }
 mark_applied() { # record
@@ -20,7 +22,8 @@ has_blueprint() { # `have` facts, id
     echo "$1" | grep -qF "have $2 "
 }
 stage_slices() { # record, application, last stage or `all`
-    wanted_slices "$1" | awk -v id="$2" -v last="$3" -v nodes="$connected_count" -f "$SUPERVISOR/keeper/select-stage.awk"
+    wanted_slices "$1" |
+        awk -v id="$2" -v last="$3" -v nodes="$connected_count" -f "$SUPERVISOR/keeper/select-stage.awk"
 }
 send_stage() { # record, application, last stage or `all`, and '' if the autoscaler may lower the counts
     stage_slices "$@" | apply_blueprint "$2" ${4+"$4"}

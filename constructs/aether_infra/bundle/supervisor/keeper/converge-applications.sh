@@ -1,17 +1,20 @@
 # The leader's work: make the cluster's applications match the record.
 #
 # Reads: API_WRITE_ONCE COPY_ID_PREFIX COPY_TIMEOUT KEY_APPLIED KEY_DESIRED OWN_GROUP REPEATED_WRITE_TIMEOUT REPLACING
-#   connected_count have locks overrides planned_since record
+#   SUPERVISOR connected_count have locks overrides planned_since record
 # Sets: connected_count have is_changing
 
 # Reads facts, and prints actions.
 plan_applications() { # `yes` if the record has been applied
-    awk -v is_applied="$1" -v copy_timeout="$COPY_TIMEOUT" -v repeat_timeout="$REPEATED_WRITE_TIMEOUT" -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" -f "$SUPERVISOR/keeper/read-facts.awk" -f "$SUPERVISOR/keeper/plan-applications.awk" |
+    awk -v is_applied="$1" -v copy_timeout="$COPY_TIMEOUT" -v repeat_timeout="$REPEATED_WRITE_TIMEOUT" \
+        -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
+        -f "$SUPERVISOR/keeper/read-facts.awk" -f "$SUPERVISOR/keeper/plan-applications.awk" |
         sed 's/ $//' | sort
 }
 observe_copies() {
     case $have in *"$COPY_ID_PREFIX"*) ;; *) return ;; esac
-    printf '%s\n' "$(record_rows "$record")" "$overrides" "$planned_since" | awk -v time="$(now)" -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/copy-facts.awk"
+    printf '%s\n' "$(record_rows "$record")" "$overrides" "$planned_since" |
+        awk -v time="$(now)" -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/copy-facts.awk"
 }
 check_applied() { # record; prints yes or no
     set -- "$1" "$(override "$KEY_APPLIED")"

@@ -1,7 +1,7 @@
 # Print facts about the cluster's applications, and about those of a record. `read-facts.awk` lists them.
 #
 # Reads: API_BLUEPRINT API_BLUEPRINTS API_DROPS_ROUTES API_EVENTS API_LOADED_SLICES API_SLICES CORE_MAX KEY_DESIRED
-#   NODE_ID core line overrides
+#   NODE_ID SUPERVISOR core line overrides
 # Sets: line
 
 # Searching the text first only saves processes.
@@ -17,7 +17,8 @@ observe_slices() {
         events=$(get 127.0.0.1 "$API_EVENTS") || events=''
     fi
     { printf '%s\n' "${API_LOADED_SLICES:+$overrides}" && printf %s "$slices$events" | json_rows; } |
-        awk -v node="$NODE_ID" -v minimums="$API_DROPS_ROUTES" -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/slice-facts.awk"
+        awk -v node="$NODE_ID" -v minimums="$API_DROPS_ROUTES" \
+            -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/slice-facts.awk"
 }
 # Prints the `have` facts.
 observe_blueprints() {
@@ -36,7 +37,9 @@ wanted_slices() { # record
 }
 # Reads the `want` and `run` facts, and prints `NAME RUNS IS_COMPLETE` for each application.
 assess_applications() {
-    awk -v nodes="$CORE_MAX" -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" -f "$SUPERVISOR/keeper/assess-applications.awk" | sort
+    awk -v nodes="$CORE_MAX" \
+        -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
+        -f "$SUPERVISOR/keeper/assess-applications.awk" | sort
 }
 # The cluster's record, or the saved one if that is newer or `overrides` is empty.
 newest_record() { # the saved record

@@ -2,7 +2,7 @@
 #
 # `desired.py` describes the record. The directory is a Maven repository from which the node also loads slices.
 #
-# Reads: APPLICATIONS DOWNLOAD JAR_TIMEOUT RECORD UPLOAD_SECONDS_PER_MIB WHOLE_DOWNLOAD_TIMEOUT jar others
+# Reads: APPLICATIONS DOWNLOAD JAR_TIMEOUT RECORD SUPERVISOR UPLOAD_SECONDS_PER_MIB WHOLE_DOWNLOAD_TIMEOUT jar others
 #   pruned_checksums sha1 stored
 # Sets: APPLICATIONS DOWNLOAD RECORD jar pruned_checksums sha1 stored
 

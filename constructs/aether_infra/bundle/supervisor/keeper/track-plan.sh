@@ -1,6 +1,6 @@
 # Remember earlier plans, to report applications that make no progress, and to repeat no action too soon.
 #
-# Reads: API_CONFIG FAST_INTERVAL KEY_COPIES KEY_STALLED RETRY_INTERVAL planned_since
+# Reads: API_CONFIG FAST_INTERVAL KEY_COPIES KEY_STALLED RETRY_INTERVAL SUPERVISOR planned_since
 # Sets: planned_since
 
 planned_since=''  # a line `APPLICATION TIME` for each application of the last plan
@@ -19,7 +19,8 @@ report_stalled() { # `APPLICATION REASON;...`, for `aether-infra status`
 }
 track_plan() { # plan
     report_stalled "$(printf '%s\n' "$(list_overdue)" "$1" | awk -f "$SUPERVISOR/keeper/stalled-applications.awk")"
-    planned_since=$(printf '%s\n' "$planned_since" - "$1" | awk -v time="$(now)" -f "$SUPERVISOR/keeper/planned-since.awk")
+    planned_since=$(printf '%s\n' "$planned_since" - "$1" |
+        awk -v time="$(now)" -f "$SUPERVISOR/keeper/planned-since.awk")
 }
 # The time limit of a temporary copy must outlast the leader and other deployments, so the key `copies` has its start.
 recall_copy_ages() {
@@ -35,7 +36,8 @@ forget_plans() {
 
 expire_actions() {
     recent_actions=$(echo "$recent_actions" |
-        awk -v time="$(now)" -v slow="$RETRY_INTERVAL" -v fast=$((2 * FAST_INTERVAL)) -f "$SUPERVISOR/keeper/recent-actions.awk")
+        awk -v time="$(now)" -v slow="$RETRY_INTERVAL" -v fast=$((2 * FAST_INTERVAL)) \
+            -f "$SUPERVISOR/keeper/recent-actions.awk")
 }
 is_recent_action() { # a line of the plan
     has_line "$(echo "$recent_actions" | cut -d ' ' -f 2-)" "$1"

@@ -2,8 +2,8 @@
 #
 # /tmp/metrics-agent.txt  has the lines that the agent has reported in this process. It is empty if Java has not loaded it
 #
-# Reads: API_KEEPS_METHOD_HISTORY JAVA_TOOL_OPTIONS REPAIRS
-# Sets: JAVA_TOOL_OPTIONS
+# Reads: API_KEEPS_METHOD_HISTORY REPAIRS SUPERVISOR
+# Sets: nothing
 
 AGENT_REPORT=/tmp/metrics-agent.txt
 can_load_agent=yes
@@ -23,7 +23,7 @@ add_agent_option() {
 # A JVM exits if it cannot load an agent, for example without the module java.instrument. Succeeds if that may have
 # happened to a node that runs without the repairs. The next process then starts without the agent.
 give_up_agent() {
-    [ "$REPAIRS" = off ] || return
+    [ "$REPAIRS" != on ] || return
     [ -e "$AGENT_REPORT" ] && [ ! -s "$AGENT_REPORT" ] && [ ! -e /tmp/joined ] && [ ! -e /tmp/restart ] || return
     log "Java has exited before it loaded the metrics agent. Starting it without the agent"
     can_load_agent=no

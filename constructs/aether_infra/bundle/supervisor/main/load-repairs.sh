@@ -3,7 +3,7 @@
 # /tmp/repair-agent.txt  has the lines that the agent has reported in this process
 # /tmp/unrepaired        exists if the node has responded although the agent has not run
 #
-# Reads: REPAIRS
+# Reads: REPAIRS ROLE SUPERVISOR
 # Sets: jvm_report
 
 REPAIRS_REPORT=/tmp/repair-agent.txt
@@ -40,13 +40,19 @@ explain_missing_repairs() {
             echo 'Java lacks the module java.instrument'
     fi
 }
+print_repairs_remedy() {
+    if [ "$ROLE" = worker ] && [ ! -s "$REPAIRS_REPORT" ]; then
+        echo 'A worker always needs our Java agents, so correct its image or its command'
+    else
+        echo 'Use an image with Aether 1.0.0-alpha, or set repairs = false to run another build'
+    fi
+}
 # Call it after Java has ended. A new process would fail in the same way, so the container exits.
 exit_if_unrepaired() {
     lacks_repairs && repairs_error=$(explain_missing_repairs) || return 0
     record_restart 'the repairs of Aether do not load'
     pause 1 # for Java's last lines to reach the log
-    log "the node cannot start: the repairs of Aether do not load: $repairs_error." \
-        'Use an image with Aether 1.0.0-alpha, or set repairs = false to run another build'
+    log "the node cannot start: the repairs of Aether do not load: $repairs_error. $(print_repairs_remedy)"
     exit 1
 }
 check_carriers() { # sets `carriers_state`
@@ -61,7 +67,8 @@ check_carriers() { # sets `carriers_state`
 describe_jvm() {
     jvm_report=''
     [ "$REPAIRS" != none ] && ! lacks_repairs || return
-    heap_mib=${heap_mib:-$(grep -s ^jvm_gc_max_data_size_bytes /tmp/health/metrics.txt | awk -f "$SUPERVISOR/main/bytes-to-mib.awk")}
+    heap_mib=${heap_mib:-$(grep -s ^jvm_gc_max_data_size_bytes /tmp/health/metrics.txt |
+        awk -f "$SUPERVISOR/main/bytes-to-mib.awk")}
     if [ "$REPAIRS" = off ]; then
         jvm_report="[repairs=off heap=${heap_mib:-0}]"
     else

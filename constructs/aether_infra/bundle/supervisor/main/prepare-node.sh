@@ -55,7 +55,9 @@ exec_health_server() {
 prepare_node() { # additional tools that this supervisor needs
     # Without these, every check would fail silently. This stops a rolling update at the first node.
     for tool in awk cut date find grep head mkfifo printenv sed sha1sum sort timeout tr wget "$@"; do
-        command -v "$tool" >/dev/null || { log "the image has no $tool, which the supervisor needs" && exit 1; }
+        if command -v "$tool" >/dev/null; then continue; fi
+        log "the node cannot start: the image has no $tool, which the supervisor needs"
+        exit 1
     done
     umask 077
     rm -rf /tmp/health /tmp/parts /tmp/aether-*.jar* # on Kubernetes, /tmp outlives the container

@@ -2,8 +2,8 @@
 #
 # A worker that still runs writes its report again. `cluster/worker_report.py` describes the keys.
 #
-# Reads: API_CONFIG API_CONFIG_OVERRIDES KEY_APPLIED KEY_DESIRED KEY_OVERDUE KEY_WORKER
-#   NODE_ID OVERDUE_TIMEOUT STOPPED_WORKER_TIMEOUT TURN_TIMEOUT leader locks overrides
+# Reads: API_CONFIG API_CONFIG_OVERRIDES KEY_APPLIED KEY_DESIRED KEY_OVERDUE KEY_WORKER NODE_ID OVERDUE_TIMEOUT
+#   STOPPED_WORKER_TIMEOUT SUPERVISOR TURN_TIMEOUT leader locks overrides
 # Sets: nothing
 
 list_worker_reports() { # prints `ID REPORT`
@@ -24,7 +24,10 @@ are_workers_hindered() {
 name_overdue_workers() {
     if [ -z "$late_workers" ] || are_workers_hindered; then hindered_at=$(now); fi
     late_workers=$(printf '%s\n' "$late_workers" "$overrides" |
-        awk -v now="$(now)" -v unhindered="$(seconds_since "$hindered_at")" -v timeout="$OVERDUE_TIMEOUT" -v longest="$TURN_TIMEOUT" -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/common/worker-reports.awk" -f "$SUPERVISOR/reporter/time-workers.awk")
+        awk -v now="$(now)" -v unhindered="$(seconds_since "$hindered_at")" -v timeout="$OVERDUE_TIMEOUT" \
+            -v longest="$TURN_TIMEOUT" \
+            -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/common/worker-reports.awk" \
+            -f "$SUPERVISOR/reporter/time-workers.awk")
     overdue_workers=$(echo "$late_workers" | sed -n 's/ .* overdue$//p' | sort | tr '\n' ' ')
     named_workers=$(override "$KEY_OVERDUE")
     [ "${overdue_workers:--}" != "${named_workers:--}" ] && [ -z "$locks" ] && ! is_any_node_starting || return

@@ -1,6 +1,6 @@
 # Measure how much of its CPU limit the container uses. Aether's own `cpu.usage` is the load average of the host.
 #
-# Reads: AETHER_INFRA_CPU_UNITS PROBE_INTERVAL
+# Reads: AETHER_INFRA_CPU_UNITS PROBE_INTERVAL SUPERVISOR
 # Sets: cpu_percent
 
 # Prints `QUOTA PERIOD` for each limit that may apply. Their ratio is a number of vCPUs.

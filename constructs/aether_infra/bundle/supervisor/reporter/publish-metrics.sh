@@ -2,8 +2,8 @@
 #
 # The JDK's web server derives the content type from the file's extension, and Prometheus 3 rejects an unknown one.
 #
-# Reads: API_PROMETHEUS_METRICS API_SLICES CORE_MAX KNOWN_PROBLEMS cpu_percent is_core probed_at problem quorum_size
-#   record_copy
+# Reads: API_PROMETHEUS_METRICS API_SLICES CORE_MAX KNOWN_PROBLEMS SUPERVISOR cpu_percent is_core probed_at problem
+#   quorum_size record_copy
 # Sets: problem
 
 print_gauge() { # name, value

@@ -3,7 +3,7 @@
 # The key `archives.ID` outlives the process, and the next one may lack the repairs. So the value starts with
 # the time of the node's lifecycle state, which every process sets anew.
 #
-# Reads: API_LIFECYCLES KEY_ARCHIVES NODE_ID PROBE_INTERVAL jvm_report
+# Reads: API_LIFECYCLES KEY_ARCHIVES NODE_ID PROBE_INTERVAL SUPERVISOR jvm_report
 # Sets: nothing
 
 write_jvm_report() {

@@ -4,8 +4,8 @@
 #     ARTIFACT-SHA1         a JAR
 #     ARTIFACT.libraries    for a slice from another tool, whose libraries the record lacks: those that the core nodes have
 #
-# Reads: ADMIN_REQUEST_TIMEOUT CORE_MAX DOWNLOAD HTTP_ERROR NODE_SETTINGS WORKER artifact jar line pruned_checksums
-#   sha1 stage voter_hosts worker_rank
+# Reads: ADMIN_REQUEST_TIMEOUT CORE_MAX DOWNLOAD HTTP_ERROR NODE_SETTINGS SUPERVISOR WORKER artifact jar line
+#   pruned_checksums sha1 stage voter_hosts worker_rank
 # Sets: artifact jar pruned_checksums sha1 stage
 
 # Each worker starts with another core node.

@@ -1,6 +1,6 @@
 # Make a worker a cluster of one, which only its own supervisor can change: see `java/StandaloneAgent.java`.
 #
-# Reads: AETHER_API_KEYS CLUSTER_PEERS NODE_ID STANDALONE_REPORT leader
+# Reads: AETHER_API_KEYS CLUSTER_PEERS NODE_ID STANDALONE_REPORT SUPERVISOR leader
 # Sets: AETHER_API_KEYS CLUSTER_PEERS CORE_MAX STANDALONE_REPORT
 
 STANDALONE_REPORT=/tmp/standalone-agent.txt
@@ -9,7 +9,8 @@ STANDALONE_REPORT=/tmp/standalone-agent.txt
 # reaches a worker is rejected. The supervisor gets a key that never leaves the container.
 restrict_keys() {
     read -r own_key </proc/sys/kernel/random/uuid || exit
-    AETHER_API_KEYS="$(printf %s "$AETHER_API_KEYS" | awk -f "$SUPERVISOR/standalone/restrict-keys.awk")$own_key:supervisor:service:ADMIN"
+    AETHER_API_KEYS="$(printf %s "$AETHER_API_KEYS" |
+        awk -f "$SUPERVISOR/standalone/restrict-keys.awk")$own_key:supervisor:service:ADMIN"
 }
 # Call it in the node's subshell. A core node may still send to this address, so the worker listens on a neighboring port.
 isolate_node() {

@@ -6,8 +6,8 @@
 #     wanted            a line `ID ARTIFACT STAGE SHA1` for each JAR of the application; missing once it is deleted
 #     kept              exists if the core nodes have lost the application, instead of deleting it
 #
-# Reads: API_CONFIG_OVERRIDES CORE_MAX HEALTH_PORT KEY_COPY KEY_DESIRED KEY_EPOCH KEY_STALLED REQUEST_TIMEOUT TAB
-#   WORKER applications core_keys directory queried_host quorum_size record round_at voter_hosts
+# Reads: API_CONFIG_OVERRIDES CORE_MAX HEALTH_PORT KEY_COPY KEY_DESIRED KEY_EPOCH KEY_STALLED REPAIRS REQUEST_TIMEOUT
+#   SUPERVISOR TAB WORKER applications core_keys directory queried_host quorum_size record round_at voter_hosts
 # Sets: TAB WORKER applications core_keys directory queried_host record
 
 WORKER=/tmp/worker
@@ -47,7 +47,8 @@ print_agreed_record() {
     for host in $voter_hosts; do
         get "$host" "$API_CONFIG_OVERRIDES" | json_rows
         echo end
-    done | awk -v quorum="$quorum_size" -v needs_applied="${record:+yes}" -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/standalone/agree-on-record.awk" | grep .
+    done | awk -v quorum="$quorum_size" -v needs_applied="${record:+yes}" \
+        -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/standalone/agree-on-record.awk" | grep .
 }
 list_applications() { # sets `applications` to their directories
     set -- "$WORKER"/*:*
@@ -70,7 +71,9 @@ confirm_epoch() {
     epoch=$(print_core_key "$KEY_EPOCH") && replace_file "$WORKER/epoch" "$epoch"
 }
 accept_record() { # record
-    recorded_rows=$(record_rows "$1" | awk -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" -f "$SUPERVISOR/standalone/worker-rows.awk") || return
+    recorded_rows=$(record_rows "$1" |
+        awk -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
+            -f "$SUPERVISOR/standalone/worker-rows.awk") || return
     recorded_names=$(echo "$recorded_rows" | cut -d ' ' -f 1 | sort -u)
     for name in $recorded_names; do
         mkdir -p "$WORKER/$name" && rm -f "$WORKER/$name/kept" || return
@@ -103,7 +106,8 @@ update_record() {
 # Prints the lines of a copy of the wanted version, if it has one: see `applications/temporary_copy.py`. Fails if that is unknown.
 find_copy() { # directory
     has_core_key "$KEY_DESIRED" "$record" || return
-    { cat "$1/wanted" && print_core_key "$KEY_COPY.${1##*/}"; } | awk -v repairs="$REPAIRS" -f "$SUPERVISOR/standalone/match-copy.awk"
+    { cat "$1/wanted" && print_core_key "$KEY_COPY.${1##*/}"; } |
+        awk -v repairs="$REPAIRS" -f "$SUPERVISOR/standalone/match-copy.awk"
 }
 # Prints `runs` or `fails` for what an application does on the core nodes, or nothing if that is unknown. It is also down
 # for a moment during an update and after a restart, but the leader then does not report it as stalled.

@@ -4,8 +4,8 @@
 #
 # Only the key has the cause of a failure, because that can contain a secret, and the health port needs no API key.
 #
-# Reads: API_CONFIG KEY_LOCK KEY_WORKER KNOWN_PROBLEMS MANAGEMENT_PORT NODE_ID PROBE_INTERVAL REQUEST_TIMEOUT TAB
-#   WGET_KEY_FILE WORKER WRITE_TIMEOUT core_keys failure_report jvm_report line problems queried_host voter_hosts
+# Reads: API_CONFIG KEY_LOCK KEY_WORKER KNOWN_PROBLEMS MANAGEMENT_PORT NODE_ID PROBE_INTERVAL REQUEST_TIMEOUT SUPERVISOR
+#   TAB WGET_KEY_FILE WORKER WRITE_TIMEOUT core_keys failure_report jvm_report line problems queried_host voter_hosts
 # Sets: KNOWN_PROBLEMS line queried_host
 
 KNOWN_PROBLEMS="$KNOWN_PROBLEMS behind no-record standalone-agent"
@@ -31,7 +31,8 @@ print_worker_metrics() {
 # A VM has several addresses, and its host name may resolve to none of them.
 find_worker_address() {
     core_address=$(resolve_host "$queried_host" | head -n 1 | cut -d ' ' -f 1)
-    worker_address=$(awk -v peer="${core_address:-$queried_host}" -f "$SUPERVISOR/standalone/nearest-address.awk" /proc/net/fib_trie 2>/dev/null)
+    worker_address=$(awk -v peer="${core_address:-$queried_host}" \
+        -f "$SUPERVISOR/standalone/nearest-address.awk" /proc/net/fib_trie 2>/dev/null)
 }
 # Sets `worker_report`, `public_report` for the health port, and `headline` to the parts that are written at once.
 compose_report() {

@@ -1,7 +1,8 @@
 # Start and stop one version of an application on a standalone worker. A version is a line `ID ARTIFACT STAGE SHA1` for
 # each of its JARs, slices first.
 #
-# Reads: API_BLUEPRINTS API_EVENTS API_SLICES JOIN_TIMEOUT POLL_INTERVAL PUBLISH_SECONDS WRITE_TIMEOUT artifact stage
+# Reads: API_BLUEPRINTS API_EVENTS API_SLICES JOIN_TIMEOUT POLL_INTERVAL PUBLISH_SECONDS SUPERVISOR WRITE_TIMEOUT
+#   artifact stage
 # Sets: artifact stage
 
 list_slices() { # version, optional last stage
@@ -55,7 +56,8 @@ start_in_order() { # version
 }
 # Prints nothing if no instance has failed, as when one hangs.
 explain_failed_start() { # the time at which it began
-    get 127.0.0.1 "$API_EVENTS?since=$(date -u -d "@$1" +%FT%TZ)" | json_rows | LC_ALL=C awk -f "$SUPERVISOR/standalone/failure-cause.awk"
+    get 127.0.0.1 "$API_EVENTS?since=$(date -u -d "@$1" +%FT%TZ)" | json_rows |
+        LC_ALL=C awk -f "$SUPERVISOR/standalone/failure-cause.awk"
 }
 # Returns 1 if a slice keeps running, and 2 if that is unknown.
 await_stop() { # slices

@@ -8,13 +8,15 @@
 # /tmp/worker/leaving  tells the watcher to fail the health check
 # /tmp/worker/drained  is the watcher's reply, once every load balancer has noticed
 #
-# Reads: NODE_ID TURN_STAGGER TURN_TIMEOUT WORKER core_keys record round_at
+# Reads: NODE_ID SUPERVISOR TURN_STAGGER TURN_TIMEOUT WORKER core_keys record round_at
 # Sets: worker_rank
 
 # `rank-worker.awk` describes the variables that this sets.
 rank_worker() {
     ranking=$(printf '%s\n' "$core_keys" |
-        awk -v own="$NODE_ID" -v generation="${record%%;*}" -v ignored="$stuck_workers" -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/common/worker-reports.awk" -f "$SUPERVISOR/standalone/rank-worker.awk")
+        awk -v own="$NODE_ID" -v generation="${record%%;*}" -v ignored="$stuck_workers" \
+            -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/common/worker-reports.awk" \
+            -f "$SUPERVISOR/standalone/rank-worker.awk")
     read -r worker_rank queue_rank turn_verdict failed_workers switching_workers <<END
 $ranking
 END

@@ -118,6 +118,7 @@ publish_worker_state() {
 run_watcher_round() {
     last_condition=$worker_condition
     observe_worker
+    if [ "$worker_condition" != booting ]; then stop_if_unrepaired; fi
     observed_at=$(now)
     if [ -e /tmp/health/serving ]; then served_at=$observed_at; fi
     if [ "$worker_condition" != "$last_condition" ]; then condition_since=$observed_at; fi

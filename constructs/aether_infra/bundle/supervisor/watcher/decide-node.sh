@@ -1,10 +1,10 @@
 # Pass the watcher's observations to `decide-node.awk`, which makes every decision about traffic and restarts.
 #
 # Reads: BUSY_TIMEOUT DEAD_TIMEOUT DRAIN_CHECKS INTERVAL_SECONDS ISOLATED_TIMEOUT JOIN_TIMEOUT KUBERNETES_SERVICE_HOST
-#   LEADERLESS_TIMEOUT START_SECONDS STUCK_TIMEOUT SYNCING_TIMEOUT UNKNOWN_API_TIMEOUT can_write has_joined has_quorum
-#   idle_seconds inactive is_complete is_cut_off is_deaf is_quorum_lost is_ready is_suspended lacks_first lacks_link
-#   later_count leader leaderless_seconds links live_peers lost_routes next_size restarts runs_all size snapshot state
-#   state_seconds stuck_seconds uptime
+#   LEADERLESS_TIMEOUT START_SECONDS STUCK_TIMEOUT SUPERVISOR SYNCING_TIMEOUT UNKNOWN_API_TIMEOUT can_write has_joined
+#   has_quorum idle_seconds inactive is_complete is_cut_off is_deaf is_quorum_lost is_ready is_suspended lacks_first
+#   lacks_link later_count leader leaderless_seconds links live_peers lost_routes next_size restarts runs_all size
+#   snapshot state state_seconds stuck_seconds uptime
 # Sets: reason should_serve snapshot
 
 fact() { # name, value. What is false or zero is left out, to keep the log short

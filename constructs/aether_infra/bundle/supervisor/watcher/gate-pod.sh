@@ -1,5 +1,5 @@
 # Decide whether a core node's pod is ready. A ready pod gets traffic, and lets Kubernetes stop the next one. From 1.37,
-# it replaces every outdated pod that is not ready. Only pods get this file.
+# it replaces every outdated pod that is not ready.
 #
 # Reads: DRAIN_CHECKS HEALTH_PORT INTERVAL_SECONDS MANAGEMENT_PORT PASSING_UPDATE_TIMEOUT REQUEST_TIMEOUT SLOT_REVISION
 #   core earlier has_joined is_cut_off listed next_size others own_host state
@@ -100,7 +100,7 @@ is_pod_ready() {
         lets_update_pass
     fi
 }
-# `AetherCluster.start_command` also runs outside our StatefulSet, which alone sets the revision.
+# Only our StatefulSet sets the revision.
 is_core_pod() {
     [ -n "$SLOT_REVISION" ]
 }

@@ -3,8 +3,8 @@
 # A connection counts if both of its ends list each other. A peer that only responds proves nothing, and neither does
 # one that cannot be queried.
 #
-# Reads: API_METRICS FAST_INTERVAL NODE_ID TIMED_OUT UNOBSERVED_PEERS_TIMEOUT connections core core_peers has_quorum
-#   is_ready leader links live_peers members misses_connection position size
+# Reads: API_METRICS FAST_INTERVAL NODE_ID SUPERVISOR TIMED_OUT UNOBSERVED_PEERS_TIMEOUT connections core core_peers
+#   has_quorum is_ready leader links live_peers members misses_connection position size
 # Sets: connections has_quorum lacks_first lacks_link leader led_peers links live_peers members misses_connection
 
 # During the upgrade from 0.14.0, its forwarding workers are members until the platform replaces them, after the core nodes.

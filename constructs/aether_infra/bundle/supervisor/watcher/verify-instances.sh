@@ -2,8 +2,8 @@
 #
 # The states that 1.0.0-alpha lists can be wrong in both directions: see `applications/instances.py`.
 #
-# Reads: API_LOADED_SLICES API_NODE_ROUTES API_SLICES FULL_ROUND_INTERVAL JOIN_TIMEOUT KEY_INACTIVE NODE_ID can_write
-#   core has_joined inactive is_complete is_ready locks observed_at record_copy should_serve state
+# Reads: API_LOADED_SLICES API_NODE_ROUTES API_SLICES FULL_ROUND_INTERVAL JOIN_TIMEOUT KEY_INACTIVE NODE_ID SUPERVISOR
+#   can_write core has_joined inactive is_complete is_ready locks observed_at record_copy should_serve state
 # Sets: has_lost_instance inactive is_complete is_needed is_suspended loaded_count runs_all
 
 # Sets the variables that `assess-instances.awk` describes.
@@ -16,7 +16,9 @@ observe_instances() {
     if [ -n "$locks" ]; then needed_copy=$(echo "$locks" | cut -s -d ' ' -f 4 | grep . | head -n 1); fi
     read -r runs_all is_complete loaded_count has_lost_instance is_needed inactive <<FIELDS
 $({ printf %s "$loaded" | json_rows; echo "$running" | sort; } |
-    awk -v core="$core" -v needed_copy="$needed_copy" -v is_locked="${locks:+1}" -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" -f "$SUPERVISOR/watcher/assess-instances.awk")
+    awk -v core="$core" -v needed_copy="$needed_copy" -v is_locked="${locks:+1}" \
+        -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
+        -f "$SUPERVISOR/watcher/assess-instances.awk")
 FIELDS
     if [ -n "$inactive" ]; then lacked_at=$observed_at; fi
     # A slice is reported in its second round, because more writes during a start cause more wrong states.
