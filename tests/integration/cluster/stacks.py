@@ -33,7 +33,7 @@ class NodeDefinition:
     host: str
     """Its host name."""
     containers: list[dict[str, Any]]
-    """Its containers, with two extra keys: `files` maps paths to text or bytes, and `data` lists persistent directories."""
+    """Its containers, with two extra keys: `files` has the content of each path, and `data` the persistent paths."""
     environment: Mapping[str, str]
     """Environment variables of the node."""
     dns_options: str = ""

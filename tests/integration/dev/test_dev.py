@@ -186,7 +186,7 @@ def test_it_responds_as_production_does_without_touching_production(start, tmp_p
         keys = {"client": dev.key(), "admin": dev.key("role admin"), "stranger": "live-shop"}
         problems = []
         with closing(http.client.HTTPConnection("127.0.0.1", dev.port, timeout=60)) as connection:
-            for row in list_rows(only_forwards=False):
+            for row in list_rows():
                 credentials = {"X-API-Key": keys[row.caller]} if row.caller in keys else {}
                 connection.request(*row.request.split(), row.body, credentials | row.headers)
                 response = connection.getresponse()
