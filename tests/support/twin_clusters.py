@@ -12,8 +12,10 @@ import os
 import shutil
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from hashlib import sha256
 from pathlib import Path
 from typing import Any
+from urllib.parse import parse_qs, urlsplit
 
 import boto3
 import pytest
@@ -23,7 +25,6 @@ from emulators import run_emulator
 from kubernetes_nodes import Pool, fake_nodes
 from provider_mirror import FAST_PLUGINS
 from real_terraform import find_mirror
-from stored_programs import assert_program_is_stored
 
 from aether_infra.cluster.releases import DEFAULT_IMAGE
 from kubernetes import client
@@ -65,7 +66,7 @@ execute_command = true
         found = sts.assume_role(RoleArn=role, RoleSessionName="test", DurationSeconds=7200)["Credentials"]
         keys = [found[name] for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")]
         session = boto3.Session(*keys, region_name="us-west-2")
-        services = ("cloudwatch", "ec2", "ecs", "iam", "logs", "secretsmanager")
+        services = ("cloudwatch", "ec2", "ecs", "iam", "logs", "s3", "secretsmanager")
         names = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN")
         return AwsAccount(
             dict(zip(names, keys, strict=True)),
@@ -97,17 +98,16 @@ execute_command = true
         return str(self._definitions())
 
     def assert_programs_are_stored(self) -> None:
-        """Each task could start again: the programs that it refers to exist, with the digests that it expects."""
-        programs = [
-            (secret["valueFrom"], container["command"][1])
-            for definition in self._definitions()
-            for container in definition["containerDefinitions"]
-            for secret in container.get("secrets", ())
-            if ".supervisor-" in secret["valueFrom"]
-        ]
-        assert len(programs) >= len(self.node_ids)
-        for reference, script in programs:
-            assert_program_is_stored(self.clients["secretsmanager"], reference, script)
+        """Each task could start again: the bundle that it refers to exists, with the digest that it expects."""
+        nodes = [each["containerDefinitions"][0] for each in self._definitions()]
+        assert len(nodes) >= len(self.node_ids)
+        for node in nodes:
+            [url] = (
+                urlsplit(each["value"]) for each in node["environment"] if each["name"].endswith("BUNDLE_URL")
+            )
+            bucket, [version] = url.netloc.partition(".")[0], parse_qs(url.query)["versionId"]
+            found = self.clients["s3"].get_object(Bucket=bucket, Key=url.path[1:], VersionId=version)
+            assert sha256(found["Body"].read()).hexdigest() in node["command"][1]
 
     def keys(self) -> dict[str, str]:
         secrets, found = self.clients["secretsmanager"], {}
@@ -205,6 +205,9 @@ def aws_accounts(directory: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[l
         Path(__file__).parents[1] / "fakes/fake_aws/emulator.py", directory / "emulator.log"
     ) as url:
         monkeypatch.setenv("AWS_ENDPOINT_URL", url)
+        # Version 6 of the provider reads the tags of a bucket from <account>.<endpoint>, which does not resolve.
+        monkeypatch.setenv("HTTP_PROXY", url)
+        monkeypatch.setenv("NO_PROXY", "127.0.0.1")
         yield [AwsAccount.open(url, digit * 12) for digit in "12"]
 
 

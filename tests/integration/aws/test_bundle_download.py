@@ -50,7 +50,7 @@ class Task:
     """How many more requests S3 denies."""
     requests: list[Any] = field(factory=list)
 
-    def start(self, url: str = f"{S3}{PATH}?versionId=null", **variables: str) -> subprocess.Popen[str]:
+    def start(self, url: str = f"{S3}{PATH}?versionId=null", /, **variables: str) -> subprocess.Popen[str]:
         """Start the command. In place of the supervisor, it prints the environment."""
         script = start_command(AetherCluster(name="shop"), "core", archive=ARCHIVE, download=DOWNLOAD)[2]
         script = script[: script.rindex("exec sh ")].replace("/tmp/", f"{self.directory}/") + "exec env"  # noqa: S108
@@ -132,7 +132,7 @@ def test_the_signature_is_that_of_botocore(version: str, task: Task) -> None:
     request.context["timestamp"] = sent.headers["x-amz-date"]
     signer = S3SigV4Auth(Credentials(*KEYS.values()), "s3", REGION)
     signature = signer.signature(signer.string_to_sign(request, signer.canonical_request(request)), request)
-    signer._inject_signature_to_request(request, signature)
+    signer._inject_signature_to_request(request, signature)  # noqa: SLF001 - `add_auth` would use another time
     assert sent.headers["Authorization"] == request.headers["Authorization"]
 
 

@@ -57,7 +57,7 @@ class Account:
         return self.session.client(service, endpoint_url=self.url)
 
     def apply(self, stack: Path, *, suffix: bytes = b"", is_damaged: bool = False) -> None:
-        """Apply a stack. `suffix` makes another bundle of its own, whose digest the nodes expect unless it is damaged."""
+        """Apply a stack. `suffix` makes another bundle, whose digest the nodes expect unless it is damaged."""
         write_for_emulator(stack, self.directory, url=self.url, mirror=self.mirror)
         for file in self.directory.glob("assets/*/*/bundle.tar"):
             file.write_bytes(pack_bundle() + suffix + b"damage" * is_damaged)

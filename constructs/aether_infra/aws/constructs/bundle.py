@@ -117,8 +117,9 @@ class StoredBundle(Construct):
             content_base64=read_bundle_base64(self),
             # With a bucket's default KMS key, the nodes would need permission to use that key.
             server_side_encryption="AES256",
-            # An object can have only ten tags. The review takes any update for a new version, so those of an Aspect stay.
+            # An object can have only ten tags.
             override_provider={"default_tags": {"tags": {}}},
+            # The review takes every update for a new version, so an Aspect's tags must cause none.
             lifecycle=TerraformResourceLifecycle(
                 create_before_destroy=True,
                 ignore_changes=["key", "tags"],

@@ -168,7 +168,7 @@ class _Writer:
         }
 
     def describe_deployer(self, dns_role: str | None) -> Document | None:
-        """The policy that lets the deploying principal pass the roles, assume the DNS role, and use an existing bucket."""
+        """The policy with which the deploying principal passes the roles, and uses a DNS role or existing bucket."""
         arns = list(dict.fromkeys(map(self._name_role, self._roles)))
         statements = [{"Sid": "PassRoles", **_allow("iam:PassRole", arns)}] if arns else []
         if dns_role:
