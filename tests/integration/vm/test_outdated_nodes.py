@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from bundle_asset import write_bundle
 from cloud_proxy import Deployment, find_address
 from emulators import run_emulator
 from oracle_api import OracleApi
@@ -80,15 +81,23 @@ def test_oracle_lists_outdated_nodes_and_keeps_their_permissions(
     assert not is_readable()
 
 
-def test_digitalocean_lists_outdated_core_nodes(synthesize: Any, tmp_path: Path) -> None:
+def test_digitalocean_lists_outdated_core_nodes(
+    synthesize: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     mirror = find_mirror("digitalocean/digitalocean/*")
     with run_emulator(ROOT / "tests/fakes/digitalocean_api.py", tmp_path / "emulator.log") as url:
+        monkeypatch.setenv("HTTP_PROXY", url)  # each bucket has its own host name
+        monkeypatch.setenv("NO_PROXY", "127.0.0.1,localhost")
+        monkeypatch.setenv("SPACES_ENDPOINT_URL", "http://{{.Region}}.spaces.test")
+        monkeypatch.setenv("SPACES_ACCESS_KEY_ID", "any")
+        monkeypatch.setenv("SPACES_SECRET_ACCESS_KEY", "any")
 
         def write(config: str) -> None:
             stack = json.loads(json.dumps(synthesize(config)["digitalocean"]))
             stack["provider"]["digitalocean"] = [{"token": "any", "api_endpoint": url}]
             del stack["terraform"]["backend"]
             (tmp_path / "main.tf.json").write_text(json.dumps(stack), "utf-8")
+            write_bundle(tmp_path, stack)
 
         write(DIGITALOCEAN)
         terraform(tmp_path, "init", f"-plugin-dir={mirror}")

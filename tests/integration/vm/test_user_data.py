@@ -48,7 +48,7 @@ def test_oracle_user_data_is_valid_and_within_the_size_limit(synthesize: Any, tm
     instances = {each["display_name"]: each for each in stack["resource"]["oci_core_instance"].values()}
     values = stack["locals"] | {name: each["metadata"]["user_data"] for name, each in instances.items()}
     text = re.sub(
-        r"(?:data\.)?(?:oci|terraform)_\w+\.[\w-]+(?:\.\w+|\[[\d*]+\])+",
+        r'(?:data\.)?(?:oci|terraform)_\w+\.[\w-]+(?:\.\w+|\[[\d*]+\]|\[\\"\w+\\"\])+',
         r'\\"10.0.0.0/24\\"',
         json.dumps(values),
     )
