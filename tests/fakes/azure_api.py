@@ -316,9 +316,12 @@ class AzureApi(CloudApi):
             return 200, self.resources[key] | {"id": url, "value": self.resources[key]["versions"][url]}, {}
         if method == "PUT":  # Each value is a new version: /rest/api/keyvault/secrets/set-secret.
             # Source: https://learn.microsoft.com/en-us/azure/key-vault/secrets/about-secrets
-            require(len(body["value"].encode()) <= 25 * 1024, "BadParameter: the secret is too large")
+            value = body.get(
+                "value", ""
+            )  # a client first asks for the authentication challenge, without a body
+            require(len(value.encode()) <= 25 * 1024, "BadParameter: the secret is too large")
             url = f"https://{host}{path}/{uuid4().hex}"
-            body |= {"id": url, "versions": {url: body["value"]}}
+            body |= {"id": url, "versions": {url: value}}
         if needed == "set":
             self.resources[key] = merge(self.resources.get(key), body)
         if key not in self.resources:
