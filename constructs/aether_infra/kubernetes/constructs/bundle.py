@@ -31,15 +31,19 @@ BUNDLE_MOUNT: Final = {"name": BUNDLE, "mount_path": DIRECTORY, "read_only": Tru
 def add_bundles(scope: Construct, add: AddObject, namespace: Namespace) -> KubernetesResource:
     """Add a ConfigMap for each bundle, and return the index. A pod template must not be applied before that."""
 
-    def read(id_: str, name: str) -> KubernetesDataSource:
-        return KubernetesDataSource(scope, id_, "config_map_v1", name=name, namespace=namespace.planned_name)
+    def read(id_: str, name: str, *, for_each: str = "") -> str:
+        source = KubernetesDataSource(
+            scope, id_, "config_map_v1", name=name, namespace=namespace.planned_name
+        )
+        if for_each:
+            source.add_override("for_each", f"${{{for_each}}}")
+        return f"data.kubernetes_config_map_v1.{source.friendly_unique_id}"
 
     current = _name_bundle()
-    index = f"data.{resource_address(read('bundle-index-found', BUNDLE_INDEX))}"
-    earlier = read("bundles-found", "${each.key}")
-    earlier.add_override("for_each", f'${{setsubtract(try(keys({index}.binary_data), []), ["{current}"])}}')
+    listed = f"try(keys({read('bundle-index-found', BUNDLE_INDEX)}.binary_data), [])"
+    earlier = read("bundles-found", "${each.key}", for_each=f'setsubtract({listed}, ["{current}"])')
     content = f'found.binary_data["{FILE}"]'
-    kept = f"{{for name, found in data.{resource_address(earlier)} : name => {content} if can({content})}}"
+    kept = f"{{for name, found in {earlier} : name => {content} if can({content})}}"
     own = TerraformLocal(scope, "bundle", {current: read_bundle_base64(scope)})
     bundles = add(
         "bundles",
