@@ -47,7 +47,7 @@ class BundleStore(Construct):
             self,
             "object",
             bucket=self.bucket.name,
-            name=f"{digest_bundle()}.tar.base64",
+            name=digest_bundle(),
             content=read_bundle_base64(self),
             content_type="text/plain",
             deletion_policy="ABANDON",  # an earlier instance template may still create VMs
