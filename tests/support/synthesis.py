@@ -11,7 +11,6 @@ import tomllib
 from importlib import import_module
 from pathlib import Path
 from typing import Any
-from unittest.mock import patch
 
 from aether_infra.app import write_stacks
 from aether_infra.clouds import CLOUDS, load_config_text
@@ -19,9 +18,7 @@ from aether_infra.clouds import CLOUDS, load_config_text
 CACHE_VARIABLE = "AETHER_TEST_SYNTHESES"
 """Names the cache directory. `conftest.py` creates it for the run."""
 
-# This starts the Node.js process for the tests' own syntheses. Programs that a test runs start an unmodified one.
-with patch.dict(os.environ, NODE_OPTIONS=f'--require "{Path(__file__).with_name("no_stack_traces.cjs")}"'):
-    import_module("cdktf")
+import_module("cdktf")  # This starts Node.js before a test changes the directory or the environment.
 
 
 def synthesized_directories(config: str | Path) -> dict[str, Path]:

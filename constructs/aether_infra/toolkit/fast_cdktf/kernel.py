@@ -21,13 +21,15 @@ from jsii._kernel.providers.process import _CompleteRequest, _NodeProcess, jdefa
 from jsii.errors import ErrorType, JavaScriptError, JSIIError
 
 from aether_infra.errors import CommandError
-from aether_infra.toolkit.fast_cdktf.node import advise_on_node, find_node
+from aether_infra.toolkit.fast_cdktf.node import advise_on_node, find_node, is_own_node
 
 NODE_OPTIONS: Final = (
     "--max-old-space-size=4096",  # in MB, like jsii
     "--no-deprecation",
     "--preserve-symlinks",
 )
+LATE_OPTIMIZATION: Final = ("--invocation-count-for-maglev=10000", "--invocation-count-for-turbofan=60000")
+"""By default, V8 optimizes functions that a synthesis hardly calls again. Other versions may reject these options."""
 PROGRAM: Final = Path(jsii.__file__).with_name("_embedded") / "jsii/lib__program.js"
 APIS: Final = {
     types.CreateRequest: "create",
@@ -70,9 +72,10 @@ class FastKernel(_NodeProcess):
     def start(self) -> None:
         """Start the process."""
         node = find_node()
+        options = NODE_OPTIONS + (LATE_OPTIMIZATION if is_own_node(node) else ())
         try:
             self._process = subprocess.Popen(  # noqa: S603 - runs this package's script
-                [node, *NODE_OPTIONS, Path(__file__).with_name("kernel.cjs"), PROGRAM],
+                [node, *options, Path(__file__).with_name("kernel.cjs"), PROGRAM],
                 env=os.environ | {"JSII_AGENT": "Python"},
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,

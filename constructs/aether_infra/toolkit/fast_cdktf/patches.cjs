@@ -40,6 +40,12 @@ exports.PATCHES = [
     find: /(?<== )require\("(archiver|child_process|fflate|semver)"\)/g,
     replace: "helpers.loadOnUse(() => $&)",
   },
+  {
+    why: "the toolkit formats a stack trace for each token, although it can show no frame of a Python program",
+    files: /\/cdkt[fn]\/lib\/tokens\/private\/stack-trace\.js$/,
+    find: "Error.captureStackTrace(object, below);",
+    replace: "",
+  },
 ];
 
 exports.patch = (file, source) =>
