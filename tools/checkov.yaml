@@ -1,18 +1,20 @@
 # Scan the synthesized stacks: checkov --config-file tools/checkov.yaml --directory cdktf.out
 #
-# The production examples pass every check except those below. You need only the sections for your platform.
+# The production examples, and the buckets of the VMs' bundles, pass every check except those below.
+# You need only the sections for your platform.
 # tests/integration/checkov fails if an entry is missing, has no reason, or is no longer needed.
 framework: [terraform_json]
 skip-download: true
 skip-path: ['cdk\.tf\.json$'] # checkov cannot parse its `moved` blocks, and scans the copy in scan/ instead
 skip-check:
-  # AWS: the load balancer and its access log bucket
+  # AWS: the load balancer, its access log bucket, and the bucket with the nodes' bundle
   - CKV_AWS_260 # port 80 only redirects to HTTPS
   - CKV2_AWS_76 # you supply the web ACL, so its rules are not in the stack
-  - CKV_AWS_145 # load balancers can write logs only to buckets with S3-managed encryption
-  - CKV_AWS_18 # the bucket is itself a log destination
+  - CKV_AWS_145 # load balancers can write logs only to buckets with S3-managed encryption, and the bundle is no secret
+  - CKV_AWS_18 # one bucket is itself a log destination, and the other has only the bundle
   - CKV_AWS_21 # log files are written once and then expire
-  - CKV_AWS_144 # to replicate the logs, set access_logs_bucket to your own bucket
+  - CKV_AWS_144 # to replicate the logs, set access_logs_bucket to your own bucket; every apply can upload the bundle again
+  - CKV2_AWS_61 # no version of the bundle may expire, because an old task or instance can need it to start
   - CKV2_AWS_62 # nothing in the stack consumes bucket events
 
   # AWS Fargate: the rollout gate's Lambda function, and the API keys
@@ -44,10 +46,14 @@ skip-check:
   # Google Cloud
   - CKV_GCP_12 # GKE Dataplane V2 always enforces network policies; checkov sees that only with a network_policy block
   - CKV_GCP_21 # the provider's default labels apply, which checkov does not see
+  - CKV_GCP_62 # the VMs' bucket has only the bundle, which is no secret, so it needs no access logs
   - CKV_GCP_65 # needs your Google Workspace group
   - CKV_GCP_66 # needs your attestation policy
+  - CKV_GCP_78 # each bundle is named by its digest and never overwritten, so versions would add nothing
 
   # Oracle Cloud
+  - CKV_OCI_7 # nothing consumes the events of the VMs' bucket, which has only the bundle
+  - CKV_OCI_9 # the bundle is no secret, so it needs no key of your own
   - CKV_OCI_21 # the rules are stateful, so that return traffic needs no open ephemeral ports
   - CKV2_OCI_2 # it flags ICMP rules and rules between security groups; no rule opens port 3389 to the internet
   - CKV2_OCI_6 # Kubernetes 1.25 removed pod security policies

@@ -8,7 +8,6 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from aether_infra.cluster.repairs import ARCHIVES
 
 pytestmark = pytest.mark.emulated
 
@@ -47,9 +46,8 @@ def variables_of_nodes(synthesize: Callable[[str], Any], cloud: str, *given: str
     )
     generated = re.findall(r"grep -E '\^\(([\w|]+)\)='", text)
     generated += re.findall(r'echo \\+"(AETHER_CLIENT_KEY)=', text)  # Oracle's script prints it separately
-    return {
-        name for pair in named for name in pair if name not in {"", *(each.variable for each in ARCHIVES)}
-    } | {name for each in generated for name in each.split("|")}
+    given_names = {name for pair in named for name in pair if name}
+    return given_names | {name for each in generated for name in each.split("|")}
 
 
 @pytest.mark.parametrize("cloud", STORES)

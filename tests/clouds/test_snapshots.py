@@ -9,6 +9,7 @@ from __future__ import annotations
 import tomllib
 from collections.abc import Callable, Iterator
 from functools import cache
+from hashlib import sha256
 from typing import Any
 
 import pytest
@@ -19,13 +20,13 @@ from snapshot_format import (
     format_stack,
     hide_digests,
     list_digests,
-    list_supervisors,
     stack_lines,
 )
 from syrupy.assertion import SnapshotAssertion
 from syrupy.extensions.single_file import SingleFileSnapshotExtension, WriteMode
 
 from aether_infra.aws.constructs import identity
+from aether_infra.bundle.archive import digest_bundle
 from aether_infra.clouds import load_config, load_config_text
 from aether_infra.synth import render_stacks
 from configs import BASIC_EXAMPLES, CONFIGS
@@ -83,11 +84,11 @@ def test_snapshot(name: str, flatten: Flatten, snapshot: SnapshotAssertion) -> N
 
 @pytest.mark.further
 def test_digests(flatten: Flatten, snapshot: SnapshotAssertion) -> None:
-    """The only snapshot that depends on the supervisor's code. A changed line means that nodes restart."""
-    digests = list_supervisors()
+    """The only snapshot that depends on the bundle. A changed line means that the nodes of a configuration restart."""
+    digests = [f"bundle: {digest_bundle()}"]
     for name in sorted(CONFIGS):
-        for lines in flatten(name).values():
-            digests += [f"{name}: {line}" for line in list_digests(lines)]
+        hidden = " ".join(digest for lines in flatten(name).values() for digest in list_digests(lines))
+        digests.append(f"{name}: {sha256(hidden.encode()).hexdigest()[:12]}")
     assert "".join(f"{line}\n" for line in digests) == snapshot(extension_class=TextFile)
 
 

@@ -5,36 +5,25 @@ from __future__ import annotations
 import json
 import re
 import tomllib
-from base64 import b64encode
 from pathlib import Path
-from random import Random
 from typing import Any
 
 import pytest
 import tomli_w
 from cdktf import App
 from edits import COMPUTE_TYPES, DIRECTORY
-from node_blocks import CARRIERS, STORES, list_blocks, read_with_references
+from node_blocks import list_blocks, list_nodes
 from stack_json import render_app, resources
 from stack_order import find_dependencies
 from team_stacks import TeamStack, load
 
 from aether_infra.clouds import load_config_text
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.machine import program_digest
-from aether_infra.cluster.start_command import supervisor_source
 from aether_infra.config.problems import walk
 from aether_infra.review.changes import review_change
-from aether_infra.terraform.user_data import SOURCE_BYTES_PER_SECRET, compressed_size
 
 STANDALONE = 'worker_mode = "standalone"'
 MANAGER = 'manager = { enabled = true, image = "example.com/manager:1" }'
-AGENT = "standalone-agent.jar"
-"""Only the supervisor of a worker has this."""
-MEMBER = "watch_node"
-"""Only the supervisor of a core node has this."""
-LARGE = {"aws": 40, "aws-ec2": 16, "azure-vm": 30, "digitalocean-vm": 22, "gcp-vm": 80}
-"""With so many long variables, the core nodes get a stored or a frozen supervisor."""
 SIZES = {
     "aws_appautoscaling_target": "max_capacity",
     "aws_autoscaling_group": "max_size",
@@ -93,19 +82,12 @@ def find_block(stacks: dict[str, Any], prefix: str) -> Any:
 
 
 def assert_only_workers_are_standalone(stacks: dict[str, Any]) -> None:
-    # Oracle's policy names all secrets, and each instance records its digest.
-    blocks = {address: block for address, block in list_blocks(stacks).items() if "policy" not in address}
-    source = supervisor_source(AetherCluster(name="shop", worker_mode="standalone"), "worker")
     roles = set()
-    for address in (each for each in blocks if each.startswith(CARRIERS)):
-        is_worker = bool(re.search("worker|launch", address))
-        roles.add(is_worker)
-        text = read_with_references(blocks, address)
-        assert (AGENT in text, MEMBER in text) == (is_worker, not is_worker), address
-        assert not (is_worker and "frozen" in " ".join(STORES.findall(text)))
-        for digest in re.findall(r"store /etc/aether/supervisor\.sh (\w+)", text):
-            assert (digest == program_digest(source)) == is_worker
-    assert roles == {True, False}
+    for address, text in list_nodes(stacks).items():
+        role = "worker" if re.search("worker|launch", address) else "core"
+        assert set(re.findall(r"/supervisor/start\.sh (\w+)", text)) == {role}, address
+        roles.add(role)
+    assert roles == {"core", "worker"}
 
 
 def list_resources(stacks: dict[str, Any]) -> dict[str, Any]:
@@ -220,29 +202,13 @@ def test_more_core_nodes_enable_no_workers(name: str) -> None:
 @pytest.mark.weekly(except_first=True)
 @pytest.mark.emulated
 @pytest.mark.parametrize("name", COMPUTE_TYPES)
-def test_one_line_gives_the_agent_to_the_workers_and_to_no_core_node(synthesize: Any, name: str) -> None:
+def test_one_line_adds_workers_that_start_in_their_own_role(synthesize: Any, name: str) -> None:
     text = example(name, STANDALONE)
     config = load_config_text(text)
     assert [section.max_nodes for section in config.sections.values()] == [10]
     warned = [each.path for each in config.warnings if "worker" in str(each)]
     assert warned == (["cloud.azure.min_nodes"] if name == "azure-vm" else [])
     assert_only_workers_are_standalone(synthesize(text))
-
-
-@pytest.mark.emulated
-@pytest.mark.parametrize("name", LARGE)
-def test_workers_share_no_stored_or_frozen_supervisor(synthesize: Any, name: str) -> None:
-    random = Random(1)  # noqa: S311 - test data
-    values = (b64encode(random.randbytes(720)).decode() for _ in range(LARGE[name]))
-    variables = (f'environment.VALUE_{number} = "{value}"' for number, value in enumerate(values))
-    stacks = synthesize(example(name, STANDALONE, *variables))
-    assert re.search(r"download\.sh|-frozen|_programs_|supervisor-value", json.dumps(stacks))
-    assert_only_workers_are_standalone(stacks)
-
-
-def test_each_part_of_the_stored_supervisor_fits_into_a_secret() -> None:
-    source = supervisor_source(AetherCluster(name="shop", repairs=False, worker_mode="standalone"), "worker")
-    assert compressed_size(source) / len(source) * SOURCE_BYTES_PER_SECRET * 4 / 3 < 25_000
 
 
 @pytest.mark.further

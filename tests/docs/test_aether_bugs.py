@@ -14,7 +14,7 @@ from doc_pages import ROOT
 from aether_infra.cluster.dialects import Bug
 
 SOURCE = ROOT / "constructs/aether_infra"
-JAVA = SOURCE / "cluster/java"
+JAVA = SOURCE / "bundle/java"
 PAGE = (ROOT / "docs/reference/aether-bugs.md").read_text("utf-8")
 CHECKS = "Bugs that `app deploy` checks for"
 WORKAROUNDS = "Bugs that the CLI and the supervisor work around"
@@ -76,9 +76,11 @@ def find_tests() -> dict[str, list[bool]]:
 
 
 def test_it_lists_the_repairs_of_the_agent():
-    source = (JAVA / "repairs/Repairs.java").read_text("utf-8")
+    source = "".join(
+        (JAVA / name).read_text("utf-8") for name in ("repairs/Repairs.java", "installer/Installer.java")
+    )
     repair = re.compile(r'(?s)if \(isWanted\.test\("(\w+)"\)\) \{.*?\n {8}\}')
-    assert list_names("Without the agent") == set(repair.findall(source))
+    assert list_names("Without the agent") == set(repair.findall(source)) - {"web", "service"}
     assert "patcher." not in repair.sub("", source), "a change belongs to no named repair"
 
 
@@ -91,7 +93,7 @@ def test_it_lists_the_service_repairs():
 
 
 def test_it_lists_the_other_agents():
-    agents = {path.stem for path in JAVA.glob("*Agent.java")} - {"RepairAgent"}
+    agents = {path.stem for path in JAVA.glob("*Agent.java")} - {"Agent", "RepairAgent"}
     assert list_names(WORKAROUNDS, like=r"\w+Agent") == agents
 
 
@@ -109,7 +111,7 @@ def test_it_lists_the_checks():
 def test_its_scripts_exist():
     scripts = list_names(WORKAROUNDS) - list_names(WORKAROUNDS, like=r"[A-Z_]+|\w+Agent")
     assert scripts
-    assert not [name for name in scripts if not (SOURCE / "cluster/supervisor" / name).is_file()]
+    assert not [name for name in scripts if not (SOURCE / "bundle/supervisor" / name).is_file()]
 
 
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: "".join(row.names[:1]))

@@ -82,10 +82,10 @@ def test_the_column_for_terraform(name: str) -> None:
 def build_own_stack(cloud: str, class_name: str, image: str) -> tuple[Stacks, bool]:
     """A team's stack with one cluster, and whether that warns of a preview."""
     stack = TeamStack(App(), "shop", cloud, class_name)
-    nodes = stack.add_cluster("orders", image=image, **stack.add_parts())
+    nodes = stack.add_cluster("orders", image=image, max_nodes=None, **stack.add_parts())
     if re.match("Eks|Gke|Aks|Doks|Oke", class_name):
         KubernetesProvider(stack, "kubernetes")
-        AetherWorkload(stack, "workload", image=image, cluster=nodes.cluster)
+        AetherWorkload(stack, "workload", image=image, max_nodes=None, cluster=nodes.cluster)
     warns = any("is a preview" in str(each.data) for each in nodes.node.metadata)
     return [json.loads(Testing.synth(stack))], warns
 

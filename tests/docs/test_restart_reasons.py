@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from aether_infra.cluster.supervisor import list_sources, read_source
 from doc_pages import ROOT
+from supervisor_files import read_source, read_sources
 
 PAGE = (ROOT / "docs/troubleshooting.md").read_text("utf-8")
 SECTION = PAGE.partition("## A node has restarted")[2].partition("\n## ")[0]
@@ -28,7 +28,7 @@ def list_reasons() -> set[str]:
         "record-restarts.sh", "describe_exit"
     )
     reasons += [text for _, text in re.findall(r"""(?:echo|printf) (['"])(?:: )?(.*?)\1""", printers)]
-    scripts = "".join(map(read_source, list_sources()))
+    scripts = "".join(read_sources().values())
     reasons += [
         text for _, text in re.findall(r"""(?:announce|record|log)_restart (['"])(\w.*?)\1""", scripts)
     ]

@@ -23,7 +23,7 @@ VALUES = {
     "fraction in JSON": ("[1.0]", '"[1.0]"'),
     "invalid JSON": ("[NaN]", '"[NaN]"'),
     "result of encode_json": (
-        '${/*}*/jsonencode({"a":"x\\"${b.c}","d":[]})}',
+        '${jsonencode({"a":"x\\"${b.c}","d":[]})}',
         'jsonencode({ a = "x\\"${b.c}", d = [] })',
     ),
     "condition": ('${a == "x" ? "b" : "c"}', 'a == "x" ? "b" : "c"'),

@@ -40,6 +40,13 @@ def list_resources(stacks: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any]
             yield from ((type_, each) for each in named.values())
 
 
+def list_bundles(stacks: dict[str, Any]) -> list[str]:
+    """The names of the ConfigMaps that `for_each` creates."""
+    [stack] = stacks.values()
+    [bundles] = (value for name, value in stack["locals"].items() if re.search(r"_bundle_\w{8}$", name))
+    return list(bundles)
+
+
 def test_environment_variables(snapshot: SnapshotAssertion) -> None:
     assert sorted(RESERVED_VARIABLES) == snapshot
 
@@ -76,9 +83,12 @@ def test_other_priorities_on_azure_are_left_to_the_team(class_name: str) -> None
 @pytest.mark.further
 @pytest.mark.parametrize("config", configs_of("kubernetes"), ids=lambda path: path.stem)
 def test_names_on_kubernetes(config: Path, synthesize: Any) -> None:
-    for type_, resource in list_resources(synthesize(config)):
+    stacks = synthesize(config)
+    for type_, resource in list_resources(stacks):
         if type_.startswith("kubernetes_") and "namespace" in resource["metadata"]:
-            assert_reserved("kubernetes_objects", [resource["metadata"]["name"]])
+            name = resource["metadata"]["name"]
+            names = [name] if name != "${each.key}" else list_bundles(stacks)
+            assert_reserved("kubernetes_objects", names)
         if type_ in {"kubernetes_stateful_set_v1", "kubernetes_deployment_v1"}:
             pod = resource["spec"]["template"]["spec"]
             containers = [*pod["container"], *pod.get("init_container", ())]

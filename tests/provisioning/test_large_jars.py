@@ -15,10 +15,11 @@ from aether_infra.cli.main import run
 from aether_infra.clouds import load_config_text
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.releases import DEFAULT_IMAGE, release_of_image
-from aether_infra.config.summary import NO_ROOM, REPAIRS, SUMMARY_OUTPUT, Summary, summarize_nodes
+from aether_infra.config.summary import SUMMARY_OUTPUT, Summary, summarize_nodes
 from aether_infra.errors import BlockedError
 from aether_infra.provisioning import large_jars
 from aether_infra.remote.management_api import ManagementApi
+from aether_infra.review.plan import Outputs, Plan
 from configs import ROOT
 
 SLICE = "com.example:demo-hello:1.0.0"
@@ -26,14 +27,14 @@ DEMO = [f"{ROOT}/applications/demo/{name}" for name in ("blueprint.toml", "demo-
 LIMIT = 7 * 2**20
 
 
-def summarize(version: str = "1.0.0-alpha", *, repairs: bool | None = None) -> Summary:
+def summarize(version: str = "1.0.0-alpha", *, repairs: bool = True) -> Summary:
     image = DEFAULT_IMAGE.replace("1.0.0-alpha", version)
     cluster = AetherCluster(name="shop", release=release_of_image(image), repairs=repairs)
     return {subject: str(fact) for subject, fact in summarize_nodes(cluster, image, {}).items()}
 
 
-def plan(before: Summary, after: Summary) -> Mock:
-    return Mock(outputs=Mock(old_summaries={SUMMARY_OUTPUT: before}, new_summaries={SUMMARY_OUTPUT: after}))
+def plan(before: Summary, after: Summary) -> Plan:
+    return Plan([], outputs=Outputs({SUMMARY_OUTPUT: before}, {SUMMARY_OUTPUT: after}))
 
 
 def turn_off(*, allow_unknown: bool = False) -> None:
@@ -61,14 +62,27 @@ def url(aether: Cluster, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
         yield url
 
 
-def test_the_key_the_size_and_the_release_can_remove_them() -> None:
+def test_the_key_and_the_release_can_remove_them() -> None:
     default = summarize()
-    omitted = {**default, REPAIRS: f"{NO_ROOM} them"}
-    for other in (summarize(repairs=False), omitted, summarize("1.0.0-rc3")):
+    for other in (summarize(repairs=False), summarize("1.0.0-rc3")):
         assert large_jars.removes_repairs(plan(default, other))
         assert not large_jars.removes_repairs(plan(other, default))
         assert not large_jars.removes_repairs(plan(other, other))
-    assert not large_jars.removes_repairs(plan(default, summarize(repairs=True)))
+    assert not large_jars.removes_repairs(plan(default, default))
+
+
+@pytest.mark.parametrize(
+    ("stored", "had_repairs"),
+    [
+        ({"repairs": "yes", "web repairs": "yes", "service repairs": "yes"}, True),
+        ({"repairs": "yes", "web repairs": "the nodes have no room for the web repairs"}, True),
+        ({"repairs": "the nodes have no room for the repairs of Aether"}, False),
+        ({"web repairs": "the repairs of Aether are off"}, False),
+    ],
+)
+def test_a_summary_of_0_14_0_shows_whether_the_nodes_have_them(stored: Summary, *, had_repairs: bool) -> None:
+    assert large_jars.removes_repairs(plan(stored, summarize(repairs=False))) == had_repairs
+    assert not large_jars.removes_repairs(plan(stored, summarize()))
 
 
 def test_a_large_jar_blocks_until_the_remedy_is_followed(aether: Cluster, url: str) -> None:

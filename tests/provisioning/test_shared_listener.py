@@ -132,8 +132,8 @@ def test_a_plan_that_takes_no_host_name_is_applied(rules: dict[int, str], after:
 
 def test_each_remedy_leads_to_a_deployment() -> None:
     production = Listener({100: SHOP})
-    _, (again, move) = refuse(production, rule(SHOP, 50), line=f"{DEPLOY} --allow-fewer-repairs")
-    assert "--allow-fewer-repairs" in again
+    _, (again, move) = refuse(production, rule(SHOP, 50), line=f"{DEPLOY} --allow-new-requirements")
+    assert "--allow-new-requirements" in again
     assert deploy(production, rule(STAGING, 50), line=again)
     assert deploy(Listener({}), rule(SHOP, 50), line=again)
     assert deploy(production, rule(SHOP, 50), line=move)

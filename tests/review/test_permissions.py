@@ -76,10 +76,9 @@ def review_secrets(before: list[Any], after: list[Any]) -> list[Any]:
     return list(review_plan(plan))
 
 
-def test_another_version_of_the_stored_supervisor_is_not_blocked() -> None:
-    old, new = ([{"name": "AETHER_INFRA_SUPERVISOR", "valueFrom": f"{ARN}::{label}:"}] for label in "ab")
-    assert review_secrets(old, new) == []
-    assert review_secrets(old, [])
+@pytest.mark.parametrize("name", ["SUPERVISOR", "REPAIRS", "WEB_REPAIRS", "SERVICE_REPAIRS"])
+def test_removing_the_programs_of_0_14_0_is_not_blocked(name: str) -> None:
+    assert review_secrets([{"name": f"AETHER_INFRA_{name}", "valueFrom": f"{ARN}::a:"}], []) == []
 
 
 def test_a_real_plan_is_blocked() -> None:

@@ -108,7 +108,7 @@ def test_damaged_documents_are_compared_as_text() -> None:
     samples = [
         payload,
         '[{"name": "a", "environment": [{"name": "B", "value": 1}, 2]}]',
-        '${/*}*/base64gzip("a")}',
+        '${base64gzip("a")}',
     ]
     for _ in range(200):
         text = random.choice(samples)

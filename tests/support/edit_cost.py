@@ -80,6 +80,7 @@ WORKER_TYPES = r"""aws_ecs_service|aws_autoscaling_group|azurerm_linux_virtual_m
 |kubernetes_deployment_v1""".replace("\n", "")
 ROLES = (
     (HARMLESS, "protection", r"terraform_data\..*"),
+    (HARMLESS, "bundle", r"\w+\.\w+_bundle_.*"),
     (HARMLESS, "manager", r"\w+\.(?:.*_)?(?:manager|journal|metrics-server)(?:_.*)?"),
     (
         REQUESTS,
@@ -162,6 +163,8 @@ class Cost:
             each
             for each in self.findings
             if each.is_destructive and each.kind not in {"refused", "protection"}
+            # A restart of the whole cluster loses the quorum without deleting anything.
+            if not (self.needs_override and each.kind == "quorum")
         ]
         named = {address for each in self.findings if each.is_destructive for address in each.addresses}
         gaps = [address for address in self.gaps if address in changed]

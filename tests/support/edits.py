@@ -36,8 +36,11 @@ MANAGER = {"cloud.manager.enabled": True, "cloud.manager.image": "ghcr.io/acme/a
 SIZES = {"min_nodes": ABSENT, "max_nodes": 12}
 THREE_NODES, FIVE_NODES = (SIZES | {"cluster.nodes": nodes} for nodes in (3, 5))
 RETIRING = FIVE_NODES | {"cloud.retiring_nodes": 2}
-PREVIEW = {"cloud.image": "ghcr.io/pragmaticalabs/aether-node:1.0.0-rc3", "cluster.version": ABSENT}
-"""A release on which any restart of a core node restarts the whole cluster."""
+PREVIEW = {
+    "cloud.image": "ghcr.io/pragmaticalabs/aether-node:1.0.0-rc3",
+    **dict.fromkeys(("cluster.version", "min_nodes", "max_nodes"), ABSENT),
+}
+"""A release on which any restart of a core node restarts the whole cluster. It has no workers."""
 VALUES: Mapping[str, list[Any]] = {
     "cluster.name": ["other"],
     "cluster.version": ["1.0.0-rc3"],
@@ -127,6 +130,7 @@ VALUES: Mapping[str, list[Any]] = {
 CONTEXTS: Mapping[str, Values] = {
     "cluster.nodes": {"min_nodes": ABSENT, "max_nodes": ABSENT},
     "cluster.version": {"cloud.image": ABSENT, "min_nodes": ABSENT, "max_nodes": ABSENT, "spot": ABSENT},
+    "cloud.worker_mode": {"min_nodes": ABSENT, "max_nodes": ABSENT, "spot": ABSENT},
     "cloud.retiring_nodes": {"cluster.nodes": 5, "min_nodes": 6, "max_nodes": 12},
     "cloud.manager": MANAGER | {"max_nodes": 12},
     "cloud.max_concurrent_requests": {"cloud.image": "ghcr.io/acme/aether-node:1.0.0"},

@@ -25,7 +25,7 @@ NAMES = (
     "role_id",
 )
 PARENTS = """
-cluster cluster_id cluster_name dns_config instance_group_manager key_vault_id kubernetes_cluster_id load_balancer_id
+bucket cluster cluster_id cluster_name dns_config instance_group_manager key_vault_id kubernetes_cluster_id load_balancer_id
 loadbalancer_id log_group_id namespace resource_group_name resource_id role scope target_resource_id vcn_id
 virtual_machine_id
 """
@@ -60,7 +60,9 @@ class Neighbor:
         """A digest of what the cloud identifies a resource by. A reference stands for the identity of its target."""
         if address not in self._identities:
             self._identities[address] = address
-            if address.partition(".")[0] in UNNAMED or "name_prefix" in self.stack.blocks.get(address, ()):
+            block = self.stack.blocks.get(address, {})
+            is_generated = "name_prefix" in block or "${uuid()}" in str(block.get("name"))
+            if address.partition(".")[0] in UNNAMED or is_generated:
                 self._identities[address] = f"{address} of {self.name}"
             elif (value := self._read_identity(address)) is not None:
                 text = json.dumps(value, sort_keys=True)

@@ -19,8 +19,8 @@ CARRIERS = (
     "oci_core_instance_configuration",
 )
 """How the addresses of the resources that start a node begin."""
-STORES = re.compile(r"(?:local|aws_ssm_document|\w+_secret|\w+_secret_version|terraform_data)\.[\w-]+")
-"""Matches a reference that can lead to a supervisor."""
+STORES = re.compile(r"(?:local|aws_ssm_document|terraform_data)\.[\w-]+")
+"""Matches a reference that can lead to a start command."""
 
 
 def list_blocks(stacks: dict[str, Any]) -> dict[str, Any]:
@@ -28,6 +28,13 @@ def list_blocks(stacks: dict[str, Any]) -> dict[str, Any]:
     stack = stacks[max(stacks)]
     types = {**stack["resource"], "local": stack.get("locals", {})}
     return {f"{type_}.{id_}": block for type_, ids in types.items() for id_, block in ids.items()}
+
+
+def list_nodes(stacks: dict[str, Any]) -> dict[str, str]:
+    """The text of each block that starts a node, with the values that it reads, by address."""
+    blocks = list_blocks(stacks)
+    nodes = (each for each in blocks if each.startswith(CARRIERS) and "manager" not in each)
+    return {address: read_with_references(blocks, address) for address in nodes}
 
 
 def read_with_references(blocks: dict[str, Any], address: str) -> str:

@@ -1,4 +1,4 @@
-"""The most settings and secrets beside which the manual promises all repairs."""
+"""The settings and secrets of a large but ordinary service, which every compute type must take."""
 
 from __future__ import annotations
 

@@ -5,29 +5,18 @@ from __future__ import annotations
 import json
 import re
 from base64 import b64decode, b64encode
-from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from difflib import SequenceMatcher
-from functools import cache
 from hashlib import sha256
 from importlib.resources import files
-from itertools import product
 from pathlib import Path
 from shlex import quote
 from typing import Any
 
-from launchers import read_supervisor
-
-from aether_infra.cluster.api_keys import insert_key_list
-from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.releases import RELEASES
-from aether_infra.cluster.repairs import AGENT, ARCHIVES, SERVICE, digest_archive, embed_repairs
+from aether_infra.bundle.archive import SUPERVISOR
 from aether_infra.cluster.scripts import strip_comments, strip_python_comments
-from aether_infra.cluster.start_command import supervisor_source
-from aether_infra.compat.frozen_scripts import PREVIOUS, read_frozen_scripts
 from aether_infra.digitalocean.constructs.user_data import exchange_script
-from aether_infra.export.script_files import SUPERVISOR_MARK
 from aether_infra.review.plan import is_summary
 
 Lines = dict[str, list[str]]
@@ -39,37 +28,11 @@ def _digest(text: str) -> str:
     return sha256(text.encode()).hexdigest()[:12]
 
 
-@cache
-def _supervisors() -> dict[str, str]:
-    """Map each supervisor to a placeholder. The diff of its source shows a reviewer what changes."""
-    found = {}
-    for release, limit, is_pod in product(RELEASES, (None, 1), (True, False)):
-        cluster = AetherCluster(name="aether", release=release, max_concurrent_requests=limit, repairs=False)
-        purpose = "with HAProxy" if limit else f"for the API of Aether {release.dialect.name}"
-        source = supervisor_source(cluster, on_kubernetes=is_pod)
-        found[source] = f"<supervisor of core nodes, {purpose}>"
-    for limit in (None, 1):
-        cluster = AetherCluster(
-            name="aether", worker_mode="standalone", max_concurrent_requests=limit, repairs=False
-        )
-        suffix = ", with HAProxy" if limit else ""
-        found[supervisor_source(cluster, "worker")] = f"<supervisor of standalone workers{suffix}>"
-    found |= {
-        embed_repairs(source, is_argument=is_argument): f"{name} with the repairs"
-        for source, name in found.items()
-        for is_argument in (False, True)
-    }
-    for name, source in read_frozen_scripts(PREVIOUS).items():
-        if SUPERVISOR_MARK in source:
-            found[source] = f"<{name} of {PREVIOUS}>"
-    return found | {each.encode(): f"<the {each.name}>" for each in ARCHIVES}
-
-
 def _sources() -> dict[str, str]:
     """Map the source of each embedded script to a placeholder with its file name and digest."""
     package = Path(str(files("aether_infra")))
     paths = [
-        *package.rglob("*.sh"),
+        *(path for path in package.rglob("*.sh") if SUPERVISOR not in path.parents),
         package / "cluster/quorum.py",
         package / "cluster/update_guard.py",
         package / "cluster/update_machine.py",
@@ -80,24 +43,25 @@ def _sources() -> dict[str, str]:
         # On a VM, the quorum rule takes the place of its import.
         source = path.read_text("utf-8").rpartition(" import blocking_nodes\n")[2]
         stripped = strip_python_comments(source) if path.suffix == ".py" else strip_comments(source)
-        for text in (insert_key_list(each).strip() for each in (source, stripped)):
+        for text in (source.strip(), stripped.strip()):
             name = f"<{path.relative_to(package)}, sha256 {_digest(text)}>"
             found |= {text: name, quote(text)[1:-1]: name}
     return found
 
 
 SOURCES = _sources()
-ESCAPED_SUPERVISOR = re.compile(
-    r"(?s)AETHER_INFRA_(?:WEB_|SERVICE_)?REPAIRS=[\w+/=]+|AETHER_INFRA_ENVIRONMENT=.*?/supervisor\.sh"
+SCRIPT_DIGEST = re.compile(
+    r"\b(?:[0-9a-f]{64}|[0-9a-f]{32}|[0-9A-F]{32})\b|(?<=<sha256 )\w+|(?<=aether-bundle-)[0-9a-f]{12}\b"
 )
-SCRIPT_DIGEST = re.compile(r'(?<=")[0-9a-f]{64}\b|(?<=<sha256 )\w+|(?:(?<=\.sh )|(?<=-q \^))[0-9a-f]{16}\b')
-"""A digest that can depend on the supervisor: of a pod's command, of user data, or of a stored script."""
+"""A digest that can depend on the bundle: of the archive, of a pod's command, or of user data."""
+PART_OF_BUNDLE = re.compile(r"(?<=bundle\.tar\.bz2\\\"\)), \d+, \d+")
+"""The offset and length of a part in Key Vault."""
 BASE64_SCRIPT = b64encode(b"#!/bin/").decode()[:8]
 
 
 def decode(text: str) -> Any:
     """Decode a string that contains JSON, cloud-config or a template expression. Other strings are unescaped."""
-    expression = re.fullmatch(r"(?s)\$\{/\*}\*/(?:\w+\()?(.*?)\)?}", text)
+    expression = re.fullmatch(r"(?s)\$\{(?:\w+\()?(.*?)\)?}", text)
     inner = expression[1] if expression else text
     if inner.startswith(("{", "[", '"', "#cloud-config\n")):
         with suppress(json.JSONDecodeError):  # A node's TOML settings also start with a bracket.
@@ -128,48 +92,25 @@ def stack_lines(stack: Mapping[str, Any]) -> Lines:
 
 
 def hide_digests(lines: Lines) -> Lines:
-    """The lines without what `list_digests` finds."""
-    return {address: [SCRIPT_DIGEST.sub("…", line) for line in each] for address, each in lines.items()}
+    """The lines without what depends on the bundle."""
+    return {
+        address: [PART_OF_BUNDLE.sub(", …", SCRIPT_DIGEST.sub("…", line)) for line in each]
+        for address, each in lines.items()
+    }
 
 
 def list_digests(lines: Lines) -> Iterator[str]:
-    """A line for each block that has digests of scripts."""
-    for address, each in lines.items():
-        if digests := SCRIPT_DIGEST.findall("\n".join(each)):
-            yield " ".join([address, *(digest[:12] for digest in digests)])
-
-
-def list_supervisors() -> list[str]:
-    """A line for each placeholder, with one digest for all of its variants."""
-    sources = defaultdict(str)
-    for source, name in _supervisors().items():
-        sources[name] += source
-    return [f"{name} {_digest(source)}" for name, source in sorted(sources.items())]
-
-
-def _name_supervisor(value: Any) -> Any:
-    if not isinstance(value, str):
-        return value
-    if value.startswith("inflate() {"):
-        return f"launcher of {_supervisors()[read_supervisor(value)]}"
-    if name := _supervisors().get(value):
-        return name
-    if len(value) > LINE_LENGTH and AGENT.encode().startswith(value):
-        return "<the head of the repairs>"
-    if value.startswith(f"${AGENT.variable}'"):
-        return "<the tail of the repairs>"
-    value = re.sub(r"(?<=repairs-head-)[0-9a-f]{40}", "<digest>", value)
-    for archive in ARCHIVES:
-        value = value.replace(digest_archive(archive.encode()), "<digest>")
-    return value.replace(SERVICE.assignment, f"{SERVICE.variable}=<the {SERVICE.name}>")
+    """The digests that `hide_digests` hides."""
+    for each in lines.values():
+        yield from SCRIPT_DIGEST.findall("\n".join(each))
 
 
 def _lines(path: str, value: Any) -> Iterator[str]:
     """The lines of an argument, or of a whole block if the path is empty."""
     if isinstance(value, str):
         if "#cloud-config" in value:  # Any change, even of whitespace, restarts or replaces the VM.
-            yield _line(path, f"<sha256 {_digest(ESCAPED_SUPERVISOR.sub('', value))}>")
-        value = _name_supervisor(decode(value))
+            yield _line(path, f"<sha256 {_digest(value)}>")
+        value = decode(value)
     match value:
         case dict() if value or not path:
             for key, item in sorted(value.items()):

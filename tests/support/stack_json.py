@@ -33,7 +33,7 @@ def name_of(reference: str) -> str:
 
 
 def render_app(app: App) -> dict[str, Any]:
-    """Synthesize an app, delete its output directory, and return each stack with inlined scripts."""
+    """Synthesize an app, delete its output directory, and return each stack."""
     assert Path(app.outdir).is_absolute(), "parallel tests would share the default output directory"
     app.synth()
     paths = list(Path(app.outdir).glob("stacks/*/cdk.tf.json"))

@@ -9,14 +9,13 @@ from typing import Any
 import pytest
 import tomli_w
 from cdktf import App, Testing
-from edits import ABSENT, COMPUTE_TYPES, MANAGER, Example
+from edits import COMPUTE_TYPES, MANAGER, Example
 from team_stacks import CLASSES, IMAGE, TeamStack
 
 from aether_infra import AetherCluster
 from aether_infra.clouds import load_config_text
 from aether_infra.cluster.access_lists import ACCESS_VARIABLES
-from aether_infra.cluster.api_keys import KEY_VARIABLES
-from aether_infra.errors import ConfigError, UsageError
+from aether_infra.errors import ConfigError
 from aether_infra.kubernetes import AetherWorkload
 
 LISTS: dict[str, Any] = {
@@ -28,7 +27,6 @@ VARIABLES = {
     "AETHER_INFRA_PUBLIC_ROUTES": "* /hooks/*,GET /items/{id}",
     "AETHER_INFRA_CORS_ORIGINS": "https://shop.example.com",
 }
-DROPLETS = ("digitalocean", "VmCluster")
 
 
 def add_workload(**arguments: Any) -> Any:
@@ -49,7 +47,7 @@ def test_adds_no_variable_by_default() -> None:
 
 
 @pytest.mark.further
-@pytest.mark.parametrize(("cloud", "class_name"), [each for each in CLASSES if each != DROPLETS])
+@pytest.mark.parametrize(("cloud", "class_name"), CLASSES)
 def test_every_cluster_takes_the_arguments(cloud: str, class_name: str) -> None:
     stack = TeamStack(App(), "shop", cloud, class_name)
     assert read_variables(stack.add_cluster("orders", **LISTS, **stack.add_parts()).cluster) == VARIABLES
@@ -57,7 +55,7 @@ def test_every_cluster_takes_the_arguments(cloud: str, class_name: str) -> None:
 
 @pytest.mark.emulated
 @pytest.mark.parametrize("has_manager", [False, pytest.param(True, marks=pytest.mark.weekly)])
-@pytest.mark.parametrize("name", [each for each in COMPUTE_TYPES if each != "digitalocean-vm"])
+@pytest.mark.parametrize("name", COMPUTE_TYPES)
 def test_the_keys_reach_whatever_gets_the_environment(name: str, *, has_manager: bool) -> None:
     """That includes the templates from which the runtime manager creates workers."""
     values = {"cloud.environment": {"WITNESS": "seen-by-nodes"}, "cloud.worker_mode": "standalone", **KEYS}
@@ -134,15 +132,6 @@ def test_needs_the_repairs(name: str, cause: dict[str, Any], message: str, remed
 
 
 @pytest.mark.further
-def test_a_file_for_droplets_can_follow_the_remedy() -> None:
-    with pytest.raises(ConfigError, match=r'Droplets have no room \(use compute = "doks"'):
-        Example("digitalocean-vm").render(KEYS)
-    keys_of_droplets = dict.fromkeys(("ssh_key_ids", "cloud.secrets"), ABSENT)
-    stacks = Example("digitalocean-vm").render(KEYS | keys_of_droplets | {"compute": "doks"})
-    assert all(value in json.dumps(stacks) for value in VARIABLES.values())
-
-
-@pytest.mark.further
 def test_a_kubernetes_cluster_passes_the_lists_to_its_workload() -> None:
     stack = TeamStack(Testing.app(), "shop", "digitalocean", "DoksCluster")
     doks = stack.add_cluster("orders", **LISTS)
@@ -159,7 +148,9 @@ def test_references_are_joined_and_checked_by_terraform() -> None:
     origins = [f"https://{stack.add_variable('domain').string_value}", "http://localhost:80"]
     stack.add_cluster("orders", public_routes=routes, cors_origins=origins)
     document = json.loads(Testing.synth(stack))
-    [settings] = document["resource"]["kubernetes_config_map_v1"].values()
+    [settings] = (
+        each for id_, each in document["resource"]["kubernetes_config_map_v1"].items() if "bundle" not in id_
+    )
     assert settings["data"]["AETHER_INFRA_CORS_ORIGINS"] == "http://localhost,https://${var.domain}"
     assert "var.routes" in settings["data"]["AETHER_INFRA_PUBLIC_ROUTES"]
     for name in LISTS:
@@ -175,48 +166,3 @@ def test_validate_counts_the_lists_towards_the_size_of_the_settings(compute: str
     load_config_text(tomli_w.dumps({"cloud": cloud}))
     with pytest.raises(ConfigError, match=limit):
         load_config_text(tomli_w.dumps({"cloud": cloud | {"public_routes": routes}}))
-
-
-ARN = "arn:aws:secretsmanager:us-west-2:123456789012:secret:keys-AbCdEf"
-OWN_KEYS = dict.fromkeys(sorted(KEY_VARIABLES), ARN)
-"""A stack on Fargate that generates no key adds no secret for the repairs by itself."""
-
-
-@pytest.mark.further
-@pytest.mark.parametrize(
-    ("cause", "message", "remedy"),
-    [
-        ({"secrets": OWN_KEYS}, "Set `repairs` to true", {"repairs": True}),
-        pytest.param(
-            {"environment": {"A": "a" * 60_500}},
-            "Shorten the settings",
-            {"environment": {}},
-            marks=pytest.mark.further,
-        ),
-    ],
-)
-def test_a_task_without_room_for_the_repairs(
-    cause: dict[str, Any], message: str, remedy: dict[str, Any]
-) -> None:
-    def add_fargate(**arguments: Any) -> Any:
-        return TeamStack(App(), "shop", "aws", "FargateCluster").add_cluster(
-            "orders", max_nodes=None, **arguments
-        )
-
-    with pytest.raises(ValueError, match=f"public_routes and cors_origins cannot work.* {message}"):
-        add_fargate(**LISTS, **cause)
-    assert "no room" not in list_warnings(add_fargate(**LISTS, **cause | remedy))
-
-
-@pytest.mark.further
-def test_a_file_without_room_for_the_repairs_is_a_usage_error() -> None:
-    keys = KEYS | {"cloud.secrets": OWN_KEYS}
-    with pytest.raises(UsageError, match="Set `repairs` to true"):
-        Example("aws").render(keys)
-    assert "AETHER_INFRA_CORS_ORIGINS" in json.dumps(Example("aws").render(keys | {"cloud.repairs": True}))
-
-
-@pytest.mark.further
-def test_droplets_reject_the_arguments() -> None:
-    with pytest.raises(ValueError, match=r"cors_origins cannot work.*use DOKS\. Or remove cors_origins"):
-        TeamStack(App(), "shop", *DROPLETS).add_cluster("orders", cors_origins=["*"])

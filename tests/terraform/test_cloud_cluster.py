@@ -228,13 +228,11 @@ def test_a_duplicate_cidr_range_adds_no_rule(cloud: str, class_name: str) -> Non
     assert dict(list_blocks(twice["shop"])).keys() == dict(list_blocks(once["shop"])).keys()
 
 
-@pytest.mark.parametrize("finishes", [False, True])
-def test_a_direct_subclass_has_one_output(*, finishes: bool) -> None:
+def test_a_direct_subclass_has_one_output() -> None:
     class OwnCluster(ClusterConstruct):
         def __init__(self, stack: TerraformStack) -> None:
             super().__init__(stack, "own", "example.com/node:1", 512)
-            if finishes:
-                self._finish()
+            self._finish()
 
     stack = TerraformStack(App(), "shop")
     OwnCluster(stack)

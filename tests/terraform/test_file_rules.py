@@ -125,11 +125,7 @@ CASES: dict[str, tuple[dict[str, Any], dict[str, Any], list[str]]] = {
     "digitalocean.VmCluster": (
         {"cidr": "10.244.0.0/20"},
         {"droplet_size": "s-1vcpu-2gb", "heap_mib": 1200, "ssh_key_ids": ["3b:16:bf"]},
-        [
-            "heap_mib: leaves too little",
-            "network.cidr: overlaps the reserved range",
-            "the nodes have no room for the repairs",
-        ],
+        ["heap_mib: leaves too little", "network.cidr: overlaps the reserved range"],
     ),
     "digitalocean.DoksCluster": ({"region": "nyc2"}, {}, ["network.region: does not offer Kubernetes"]),
 }

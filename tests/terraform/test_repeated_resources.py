@@ -43,7 +43,7 @@ def test_grant_says_what_to_pass_instead(cloud: str, type_: str, role: str) -> N
         each for named in json.loads(Testing.synth(stack))["resource"].values() for each in named.values()
     ]
     granted = {each.get("bucket") or each["scope"] for each in blocks if role in each.values()}
-    assert granted == {
+    assert {each for each in granted if "_bundle_" not in each} == {
         f"${{{type_}.{each}.id}}" for each in ("tenants.north", "tenants.south", 'copies["0"]')
     }
 

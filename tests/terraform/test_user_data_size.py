@@ -1,4 +1,4 @@
-"""User data that the cloud would reject during the apply is rejected at synthesis."""
+"""The tables that `validate` accepts fit into the smallest user data."""
 
 from __future__ import annotations
 
@@ -8,11 +8,9 @@ from random import Random
 import pytest
 
 from aether_infra.clouds import load_config_text
-from aether_infra.errors import UsageError
 from aether_infra.synth import render_stacks
 
 SECTIONS = {
-    "azure": 'subscription_id = "3f2504e0-4f89-41d3-9a0c-0305e82c3301"',
     "digitalocean": "",
     "oracle": 'compartment_id = "ocid1.compartment.oc1..a"\ntenancy_id = "ocid1.tenancy.oc1..a"',
 }
@@ -32,10 +30,3 @@ def render(cloud: str, table: str, size: int) -> None:
 @pytest.mark.parametrize("cloud", ["digitalocean", "oracle"])
 def test_the_largest_tables_for_the_nodes_fit(cloud: str) -> None:
     render(cloud, "shop", 12_000)
-
-
-@pytest.mark.further
-@pytest.mark.parametrize(("cloud", "size"), [("azure", 90_000), ("digitalocean", 60_000), ("oracle", 30_000)])
-def test_oversized_user_data_is_rejected(cloud: str, size: int) -> None:
-    with pytest.raises(UsageError, match=r"takes \d+ bytes when compressed"):
-        render(cloud, "cloud.environment", size)

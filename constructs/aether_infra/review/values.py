@@ -86,11 +86,9 @@ class ValueDescriber:
         container = _find_container(path)
         prefix = _name_owner(change, container)
         secret = _find_secret(path)
-        if secret in PROGRAM_SECRETS or any(map(BUNDLE.match, path)):
-            return Edit("", outcome, "bundle")
-        if secret:
+        if secret and secret not in PROGRAM_SECRETS:
             return Edit(prefix + SECRET + secret, outcome, "secrets")
-        if variable := _find_variable(change, path):
+        if (variable := _find_variable(change, path)) and not BUNDLE.match(variable):
             return self._describe_variable(prefix, variable, difference)
         if path[-2:] == (container, "image"):
             return Edit(prefix + IMAGE, show_outcome(difference.old, difference.new), "image")
@@ -198,7 +196,9 @@ def _find_variable(change: ResourceChange, path: Path) -> str:
 
 
 def _find_script_topic(path: Path) -> str:
-    """The topic of an argument that holds a program; empty for any other."""
+    """The topic of an argument that holds a program, or refers to one; empty for any other."""
+    if _find_secret(path) in PROGRAM_SECRETS or any(map(BUNDLE.match, path)):
+        return "bundle"
     if any(map(USER_DATA.search, path)):
         return "user data"
     return "scripts" if any(map(SCRIPT.search, path)) else ""

@@ -11,19 +11,30 @@ from pathlib import Path
 import pytest
 from real_terraform import export_module
 
-from aether_infra.clouds import load_config
+from aether_infra.clouds import load_config, load_config_text
 from aether_infra.synth import synthesize
+from configs import with_workers
 
 ROOT = Path(__file__).parents[3]
 CHECKOV = shutil.which("checkov", path=ROOT / ".environments/checkov/bin") or shutil.which("checkov")
+WITH_WORKERS = "gcp-production"
+VM_EXAMPLES = ("gcp-vm", "oracle-vm")
+"""No production example has their buckets, and only those count here."""
 
 
 @pytest.mark.timeout(900)
 @pytest.mark.skipif(not CHECKOV, reason="needs checkov: run `make environments`")
 def test_production_examples_fail_only_the_documented_checks(tmp_path: Path) -> None:
     output, stacks = tmp_path / "out", set()
-    for example in ROOT.glob("apps/examples/*-production.toml"):
-        names = synthesize([load_config(example)], output / example.stem)
+    examples = ROOT / "apps/examples"
+    for example in [
+        *examples.glob("*-production.toml"),
+        *(examples / f"{name}.toml" for name in VM_EXAMPLES),
+    ]:
+        config = (
+            load_config_text(with_workers(example)) if example.stem == WITH_WORKERS else load_config(example)
+        )
+        names = synthesize([config], output / example.stem)
         stacks |= {f"/{example.stem}/stacks/{name}" for name in names}
     # Run the skipped checks too, so that an entry that is no longer needed fails this test.
     settings, _, skipped = (ROOT / "tools/checkov.yaml").read_text("utf-8").partition("\nskip-check:")
@@ -37,7 +48,11 @@ def test_production_examples_fail_only_the_documented_checks(tmp_path: Path) -> 
     scanned = {each["file_path"].partition("/scan/")[0] for each in results["passed_checks"]}
     # checkov has no checks for the resource types in this stack.
     assert stacks - scanned <= {"/digitalocean-production/stacks/digitalocean"}
-    failed = {each["check_id"] for each in results["failed_checks"]}
+    failed = {
+        each["check_id"]
+        for each in results["failed_checks"]
+        if each["file_path"].split("/")[1] not in VM_EXAMPLES or "_bundle_" in each["resource"]
+    }
     assert failed == set(re.findall(r"(?m)^  - (CKV\w+) +# \S", skipped))
 
 

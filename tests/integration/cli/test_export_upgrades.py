@@ -12,6 +12,7 @@ from exported_module import Module
 from previous_release import NO_HISTORY, PREVIOUS, extract_release, has_release
 from real_terraform import find_mirror
 
+from aether_infra.bundle.archive import pack_bundle
 from aether_infra.cli.main import run
 
 EXPORT = ["export", "-o", "shop"]
@@ -50,6 +51,21 @@ def test_the_variables_and_own_locals_keep_their_values(module: Module, release:
     assert apply_with_an_edit(module) == [True, "node:2", "ours"]
     assert run(EXPORT) == 0
     module.run(f"terraform init -upgrade; {IS_UNCHANGED}")
+
+
+def test_the_bundle_replaces_the_script_files_and_moves_with_the_module(module: Module) -> None:
+    export_with("0.14.0")
+    files = module.directory / "files"
+    supervisors = [path for path in files.iterdir() if b"AETHER_INFRA_ENVIRONMENT=" in path.read_bytes()]
+    assert supervisors
+    (files / "notes.txt").write_text("ours", "utf-8")
+    assert run(EXPORT) == 0
+    assert not [path for path in supervisors if path.exists()]
+    assert (files / "notes.txt").read_text("utf-8") == "ours"
+
+    moved = Module(module.directory.rename("moved").resolve())
+    assert (moved.directory / "files/bundle.tar").read_bytes() == pack_bundle()
+    moved.run("terraform init; terraform validate")  # That reads the file.
 
 
 def test_the_form_of_0_11_0_is_rejected_until_the_team_switches(

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from edited_supervisor import change_bundle
 from emulators import run_emulator
 from google_stack import point_at_fake
 from previous_release import NO_HISTORY, PREVIOUS, extract_release, has_release
@@ -28,7 +29,6 @@ from twin_clusters import aws_accounts, kubernetes_clusters
 
 from aether_infra.cli.main import run
 from aether_infra.clouds import load_config
-from aether_infra.cluster.supervisor import render_supervisor
 from aether_infra.output_directory import stack_directory
 from aether_infra.provisioning.terraform import stream_terraform
 from configs import weekly_except
@@ -41,6 +41,7 @@ RELEASES = ["0.5.0", "0.11.0", PREVIOUS]
 DISPOSABLE = re.compile(
     r"(aws_ecs_task_definition|aws_lambda_invocation|aws_ssm_association|aws_ssm_document|terraform_data)\."
     r"|aws_secretsmanager_secret_version\.nodes_(supervisor|repairs|repairs-head|web-repairs|service-repairs)-value_"
+    r"|aws_secretsmanager_secret\.nodes_supervisor_"
     r"|aws_ec2_tag\.|google_compute_instance_template\.|.*negative-ttl"
 )
 """The addresses of resources that only deliver the nodes' scripts, and of a stateless function that 0.6.0 removed."""
@@ -82,13 +83,9 @@ def terraform(stack: str, *arguments: str) -> list[str]:
     return lines
 
 
-def plan_edited_supervisor(stack: str) -> list[str]:
-    """The lines of the plan for one more command in one of the supervisor's functions."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(
-            "aether_infra.cluster.start_command.render_supervisor",
-            lambda *arguments: render_supervisor(*arguments).replace("() {\n", "() {\ntrue\n", 1),
-        )
+def plan_new_bundle(stack: str) -> list[str]:
+    """The lines of the plan for the bundle of another release."""
+    with change_bundle():
         assert run(["synth"]) == 0
     return terraform(stack, "plan", "-refresh=false")
 
@@ -140,7 +137,7 @@ def test_a_released_cluster_upgrades_without_loss(version: str, example: str, pl
 
     # A step of the upgrade guide.
     Path("aether.toml").write_text(config.replace("1.0.0-rc1-candidate", "1.0.0-alpha"), "utf-8")
-    assert run(["diff", "cdktf.out"]) == 0
+    assert run(["diff", "cdktf.out", *(["--check"] if version == PREVIOUS else [])]) == 0
     assert run(["deploy", "--yes"]) == 0
 
     assert find_lost(identities) == []
@@ -154,11 +151,10 @@ def test_a_released_cluster_upgrades_without_loss(version: str, example: str, pl
         place.assert_programs_are_stored()
 
     if version == PREVIOUS and example != "aws-ec2":
-        plan = plan_edited_supervisor(place.stack)
+        plan = plan_new_bundle(place.stack)
         assert len(plan) < 1000
-        assert any(re.match(r" *\+ +AETHER_INFRA_SOURCE=", line) for line in plan), (
-            "the plan shows the containers"
-        )
+        assert not re.search(r"[A-Za-z0-9+/]{200}", "\n".join(plan)), "the plan shows no base64"
+        assert any(re.match(r" *\+ .*sha256sum ", line) for line in plan), "the plan shows the containers"
 
 
 @pytest.mark.weekly

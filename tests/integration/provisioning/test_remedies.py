@@ -30,7 +30,6 @@ NEED_A_CLOUD = {
     "host_name_taken",
     "infrastructure_state_lost",
     "listener_rules_unknown",
-    "repairs_lost",
     "requirements_unmet",
     "wrong_account",
 }

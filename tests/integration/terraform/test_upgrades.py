@@ -32,6 +32,8 @@ DROPPED = "aws_ecr_lifecycle_policy"
 """Removed on purpose: it deleted images that nodes could still be running."""
 STORAGE_CLASS = "kubernetes_storage_class_v1"
 """Its parameters are immutable, but replacing it does not affect existing volumes."""
+ORACLE_AUTOSCALER = "oci_autoscaling_auto_scaling_configuration"
+"""Its policy is immutable, and the workers keep running while it is replaced."""
 WORKERS = re.compile(
     r"\w+\.(nodes_worker|aether_worker|metrics-server_)"
     r"|\w+\.(nodes|aether)_(autoscaler|launch-template|scaling|scaling-policy)_[0-9A-F]{8}"
@@ -39,6 +41,11 @@ WORKERS = re.compile(
 """What only workers need. None of it has state, and a file without a worker key no longer gets it."""
 GKE_PROXY_RULE = "kubernetes_network_policy_v1.aether_health-checks-policy_"
 """Removed on purpose: it opened the management port to Google's proxies."""
+PROGRAM_STORES = re.compile(
+    r"aws_secretsmanager_secret(_version)?\.nodes_(supervisor|[\w-]*repairs)"
+    r"|(azurerm_key_vault|oci_vault)_secret\.nodes_secrets_(machine|supervisor)"
+)
+"""The secrets that held what is now in the bundle."""
 IN_CI = {"0.1.0", PREVIOUS}
 
 
@@ -67,9 +74,10 @@ def test_an_upgrade_loses_nothing(version: str, example: str) -> None:
     # The negative-TTL function had no state, and worked around a bug that AWS has fixed.
     changed = [each for each in cost.changed if "negative-ttl" not in each.address]
     changed = [each for each in changed if not each.address.startswith(GKE_PROXY_RULE)]
+    changed = [each for each in changed if not PROGRAM_STORES.match(each.address)]
     changed = [each for each in changed if has_workers or not WORKERS.match(each.address)]
     deleted = {each.type for each in changed if each.deletes and each.is_certain}
-    assert deleted <= {*REVISIONS.split(), DROPPED, STORAGE_CLASS}
+    assert deleted <= {*REVISIONS.split(), DROPPED, STORAGE_CLASS, ORACLE_AUTOSCALER}
 
 
 @pytest.mark.parametrize("version", sorted(IN_CI))
@@ -109,7 +117,8 @@ def test_terraform_rejects_a_destructive_change_during_an_upgrade(
     plan: Callable[[Any, Any], str], capfd: pytest.CaptureFixture[str]
 ) -> None:
     example = VERSIONS[PREVIOUS]["aws-production"]
-    edited = example["config"].replace("nodes = 5 ", "nodes = 3 ")
+    edited = example["config"].replace('data = "efs"', 'data = "ephemeral"')
+    assert edited != example["config"]
     with pytest.raises(subprocess.CalledProcessError):
         plan(example["stacks"]["aws"], synthesized_stacks(edited)["aws"])
     assert "Instance cannot be destroyed" in capfd.readouterr().err

@@ -104,7 +104,7 @@ def use_roles(program: Program) -> None:
     assert program.call(role.has_room, [statement])
     program.call(role.add_policy, "no-plain-text", [statement])
     optional = aws.Statement("ListQueues", ["sqs:ListQueues"], ["*"])
-    assert program.call(role.add_optional, "no-plain-text", optional, release=lambda: True, yields_first=True)
+    assert program.call(role.add_optional, "no-plain-text", optional)
     policy = program.call(role.grant, ["sqs:SendMessage"], [f"arn:aws:sqs:{ACCOUNT}:reports"])
     program.call(role.retain, [statement], until=[policy])
     registry = program.add(aws.Registry, name="shop-images", keep_images=77, kms_key_arn=KEY, protect=False)
