@@ -31,7 +31,10 @@ def find_revoked_secrets(plan: Plan) -> Iterator[Finding]:
 def _review_policies(plan: Plan, changed: list[ResourceChange]) -> Iterator[Finding]:
     """The retained policy is missing in the state of an earlier release, and in a role that has no room for it."""
     policies = [each for each in changed if has_role(each.type, "early_policy") and each.differences]
-    if not policies or any(each.change.before.get("name") == RETAINED_POLICY for each in changed):
+    retained = [each for each in changed if each.change.before.get("name") == RETAINED_POLICY]
+    # On Fargate, the task role has such a policy too, but the execution role reads the secrets.
+    roles = {each.change.before.get("role") for each in policies if each not in retained}
+    if not roles or any(each.change.before.get("role") in roles for each in retained):
         return
     if names := _list_previous_secrets(plan, changed):
         message = (

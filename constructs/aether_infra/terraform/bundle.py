@@ -15,7 +15,8 @@ def read_bundle_base64(scope: Construct) -> str:
 
     Unlike a path, the content is the same in an export. It is no secret, but as a sensitive value it fills no plan.
     """
-    return Fn.sensitive(Fn.filebase64(_add_file(stack_of(scope))))
+    content: str = Fn.sensitive(Fn.filebase64(_add_file(stack_of(scope))))
+    return content
 
 
 @once_per_construct
