@@ -137,10 +137,10 @@ def test_the_service_and_an_update_can_download_at_once(host: Host) -> None:
     assert host.list_bundles() == ["one", "two"]
 
 
-def fail_starts(host: Host, count: int) -> None:
+def fail_starts(host: Host, count: int, cause: str = "no repairs") -> None:
     """The container exits once for each of the next `count` checks, and then joins."""
     journal = host.directory / "journal"
-    line = f"aether: the container ended with status 1: {CANNOT_START}no repairs"
+    line = f"aether: the container ended with status 1: {CANNOT_START}{cause}"
     journal.touch()
     host.fake(
         docker=f"[ $(wc -l <{journal}) = {count} ] || ! echo '{line}' >>{journal}",
@@ -152,6 +152,12 @@ def test_an_update_quotes_a_node_that_keeps_failing_to_start(host: Host) -> None
     fail_starts(host, update_machine.FAILED_STARTS)
     with pytest.raises(SystemExit, match=f"^{CANNOT_START}no repairs$"):
         host.update("two")
+
+
+def test_an_update_waits_for_the_permission_to_read_the_bundle(host: Host) -> None:
+    fail_starts(host, update_machine.FAILED_STARTS + 1, "its bundle is missing or damaged")
+    host.update("two")
+    assert host.count_restarts() == 2
 
 
 def test_an_update_outlasts_a_transient_failure(host: Host) -> None:

@@ -140,6 +140,12 @@ load_environment() {
     esac
 }
 
+# Only the container's output reaches the cloud's log service, where `status` looks for the cause of a failed start. So
+# after a failed download, the container gets an empty file, which it reports before it exits.
+download_bundle() {
+    if [ -n "$BUNDLE" ]; then /bin/sh -eu "$ETC/download.sh" || touch "$BUNDLE"; fi
+}
+
 pull() {
     # Docker prints a long warning after each successful login.
     timeout 120 /bin/sh -eu "$ETC/login.sh" >"$RUN/login" 2>&1 ||
@@ -201,6 +207,7 @@ run() {
     rm -f "$RUN"/variable-*
     /bin/sh -eu "$ETC/host.sh" >"$RUN/host"
     /bin/sh -eu "$ETC/secrets.sh" >"$RUN/secrets"
+    download_bundle
     pull
     remove_container
     create_container

@@ -115,7 +115,8 @@ def wait_until_joined(joined_command: list[str]) -> None:
     check = ["timeout", "60", "docker", "exec", "aether", *joined_command]
     while subprocess.run(check, check=False, capture_output=True).returncode:
         causes = re.findall("the container ended .*?(the node cannot start: .*)", read_journal(since))
-        if len(causes) >= FAILED_STARTS:
+        # A new VM's permission to read its bundle can take minutes to arrive.
+        if len(causes) >= FAILED_STARTS and "its bundle is missing" not in causes[-1]:
             sys.exit(f"aether-infra: {causes[-1]}")
         if time.monotonic() > deadline:
             lines = dict.fromkeys(

@@ -158,6 +158,17 @@ def fail_to_start(vm: Vm) -> None:
     vm.guest.wait_until(HAS_JOINED)
 
 
+def start_without_bundle(vm: Vm) -> None:
+    """The journal has the store's refusal, the cloud's log says why the node is down, and the VM keeps trying."""
+    with vm.guest.outage("store", "denied"):
+        vm.guest.run(f"rm {BUNDLE_DIRECTORY}/*")
+        vm.node.restart()
+        vm.guest.wait_until("journalctl --unit aether | grep 'cannot start: cannot download its bundle'")
+        line = "the node cannot start: its bundle is missing or damaged"
+        wait_for(lambda: line in vm.guest.read_cloud_log(), "the cause in the cloud's log")
+    vm.node.wait_until_joined()
+
+
 def interrupt_installation(vm: Vm) -> None:
     """A first boot that loses power leaves dpkg with unfinished work."""
     vm.guest.run("dpkg --unpack /srv/packages/logrotate_*; touch /var/lib/dpkg/updates/0000")
@@ -226,7 +237,7 @@ STEPS = {
     "aws": [reboot, update_without_bundle, Outage("logs", "hang"), update_to_broken_node],
     "azure": [reboot, update_without_bundle, update],
     "digitalocean": [reboot, restart_engine, interrupt_installation, maintain_host],
-    "gcp": [reboot, Outage("metadata", "hang"), fail_to_start],
+    "gcp": [reboot, Outage("metadata", "hang"), fail_to_start, start_without_bundle],
     "oracle": [reboot, Outage("secrets", "down")],
 }
 WEEKLY_STEPS = {
