@@ -46,7 +46,9 @@ def emulate_aws() -> Iterator[dict[str, str]]:
         "AWS_CONFIG_FILE": os.devnull,
         "AWS_ENDPOINT_URL": f"http://127.0.0.1:{port}",
         "CHECKPOINT_DISABLE": "1",
+        "HTTP_PROXY": f"http://127.0.0.1:{port}",  # Each bucket has its own host name.
         "MOTO_IAM_LOAD_MANAGED_POLICIES": "true",
+        "NO_PROXY": "127.0.0.1",
     }
     if mirror := os.environ.get("TF_PLUGIN_MIRROR"):
         environment["TF_CLI_ARGS_init"] = f"-plugin-dir={mirror}"
