@@ -10,7 +10,7 @@ import pytest
 from compile_java import find_jdk, write_declarations
 from random_routes import METHODS, POLICIES, generate_paths, generate_routes, select
 
-from aether_infra.applications.declared_routes import DeclaredRoute
+from aether_infra.applications.declared_routes import DeclaredRoute, split_path
 from aether_infra.bundle.archive import REPAIRS_JAR
 from aether_infra.cluster.public_routes import VARIABLE, parse_entries
 
@@ -36,7 +36,9 @@ def ask(tmp_path_factory):
 
 def publish(route):
     strength = POLICIES.index(route.policy)
-    return f"route {route.method} {route.prefix} {route.template} {strength} {route.handler}"
+    # Aether itself knows only the template up to its first parameter, with a final slash.
+    prefix = "/" + "".join(f"{each}/" for each in split_path(route.template.partition("{")[0]))
+    return f"route {route.method} {prefix} {route.template} {strength} {route.handler}"
 
 
 @pytest.mark.parametrize("seed", range(3))

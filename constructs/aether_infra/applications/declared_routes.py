@@ -49,11 +49,6 @@ class DeclaredRoute:
         """Of the routes that match a path, the greatest wins: from left to right, a literal beats a parameter."""
         return [each != PARAMETER for each in self.segments]
 
-    @cached_property
-    def prefix(self) -> str:
-        """The template up to its first parameter, with a final slash. Aether itself knows only this part."""
-        return "/" + "".join(f"{each}/" for each in split_path(self.template.partition("{")[0]))
-
 
 def split_path(path: str) -> list[str]:
     """The segments of a path or template that are not empty."""

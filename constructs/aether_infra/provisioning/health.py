@@ -15,7 +15,7 @@ from aether_infra.operations.health_result import (
     UnhealthyError,
     UnreachableError,
 )
-from aether_infra.operations.missing_repairs import NO_REPORT
+from aether_infra.operations.missing_repairs import NO_REPORT, REPAIRS_OFF
 from aether_infra.operations.platform_health import check_access
 from aether_infra.progress import report
 from aether_infra.remote.deployment import DeployedCluster, WrongClusterError
@@ -109,6 +109,6 @@ def _check(cluster: DeployedCluster) -> ClusterHealth:
 def _report_warnings(health: ClusterHealth) -> None:
     for text in health.scaling_warnings:
         report(f"warning: {text}")
-    # Nodes that were just updated may not have reported yet. If they cannot have the repairs, the review has said so.
-    for warning in (each for each in health.warnings if each.cause is not NO_REPORT):
+    # Nodes that were just updated may not have reported yet. The configuration has warned if the repairs are off.
+    for warning in (each for each in health.warnings if each.cause not in (NO_REPORT, REPAIRS_OFF)):
         report(f"warning: {warning}")
