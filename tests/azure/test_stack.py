@@ -400,8 +400,8 @@ def test_destructive_changes_are_blocked(
 
 @pytest.mark.emulated
 def test_new_workers_serve_before_the_old_ones_are_deleted(synthesize: Synthesize) -> None:
-    stacks = synthesize(f"{VM}spot = true")
-    changes = review_change(synthesize(VM), stacks)["azure"].plan.resource_changes
+    stacks = synthesize(with_workers(f"{VM}spot = true"))
+    changes = review_change(synthesize(with_workers(VM)), stacks)["azure"].plan.resource_changes
     machines = [
         each.change.actions for each in changes if "linux_virtual_machine" in each.type and each.deletes
     ]
@@ -415,7 +415,8 @@ def test_new_workers_serve_before_the_old_ones_are_deleted(synthesize: Synthesiz
 @pytest.mark.emulated
 def test_running_workers_get_new_settings_through_an_extension(synthesize: Synthesize) -> None:
     """Azure rolls out a changed extension, but not changed custom data."""
-    review = review_change(synthesize(VM), synthesize(f'node.heap = "3g"\n{VM}'))["azure"]
+    config = with_workers(VM)
+    review = review_change(synthesize(config), synthesize(f'node.heap = "3g"\n{config}'))["azure"]
     (change,) = (each for each in review.plan.resource_changes if each.type.endswith("_scale_set"))
     assert change.change.actions == ("update",)
     assert "extension" in change.differences

@@ -30,7 +30,7 @@ def test_arguments_can_be_unknown_until_apply(cluster: Any, tmp_path: Path) -> N
         options = {"authorized_cidrs": [variable("operators")]}
     else:
         network = ExistingNetwork(stack, "network", region=variable("region"), vpc_id=variable("vpc"))
-        options = {"management_cidrs": [variable("operators")], "ssh_keys": [variable("key")]}
+        options = {"management_cidrs": [variable("operators")], "ssh_key_ids": [variable("key")]}
     cluster(
         stack,
         "orders",

@@ -5,7 +5,6 @@ The provider connects through a local proxy, which handles every request itself.
 
 from __future__ import annotations
 
-import bz2
 import json
 import re
 import ssl
@@ -27,8 +26,6 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 from real_terraform import apply_and_check, assert_unchanged, drop_newer_arguments, find_mirror, terraform
-
-from aether_infra.bundle.archive import pack_bundle
 
 Document = dict[str, Any]
 Response = tuple[int, Any, dict[str, str]]
@@ -196,8 +193,6 @@ class Deployment:
                 del provider["version"]
         (self.directory / "main.tf.json").write_text(json.dumps(stack, indent=2), "utf-8")
         write_bundle(self.directory, stack)
-        for path in set(re.findall(r"assets/[\w/-]+/bundle\.tar\.bz2", json.dumps(stack))):  # Azure's
-            (self.directory / path).write_bytes(bz2.compress(pack_bundle()))
         if not (self.directory / ".terraform").exists():
             terraform(self.directory, "init", "-input=false", f"-plugin-dir={self.mirror}")
 

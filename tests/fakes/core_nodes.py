@@ -262,6 +262,13 @@ class Ec2Api:
     def get_command_invocation(self, **given: Any) -> Any:
         return self.commands[given["CommandId"]]()
 
+    def describe_association_executions(self, **given: str) -> Any:
+        return {"AssociationExecutions": [{"ExecutionId": given["AssociationId"], "CreatedTime": 0}]}
+
+    def describe_association_execution_targets(self, **given: str) -> Any:
+        self.commands.append(self.associations[given["ExecutionId"]])
+        return {"AssociationExecutionTargets": [{"OutputSource": {"OutputSourceId": len(self.commands) - 1}}]}
+
     def describe_instance_associations_status(self, **given: str) -> Any:
         name = given["InstanceId"]
         return {"InstanceAssociationStatusInfos": [{"AssociationId": name, **self.associations[name]()}]}

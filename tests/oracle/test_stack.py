@@ -133,7 +133,7 @@ def test_every_allowed_connection_has_a_rule_at_both_ends(stacks: dict[str, Any]
 @pytest.mark.emulated
 def test_no_setting_stops_several_core_nodes(synthesize: Synthesize, key: str) -> None:
     config = f"{key}\n{VM}" if key.startswith("cloud.") else f"{VM}{key}"
-    (review,) = review_change(synthesize(VM), synthesize(config)).values()
+    (review,) = review_change(synthesize(with_workers(VM)), synthesize(with_workers(config))).values()
     assert any(each.change.actions != ("no-op",) for each in review.plan.resource_changes)
     assert not [
         each.address

@@ -14,6 +14,7 @@ from time import sleep
 from typing import Any
 
 import pytest
+from bundle_asset import write_bundle
 from provider_mirror import FAST_PLUGINS
 from real_plans import assert_predicted
 
@@ -93,6 +94,7 @@ def apply_stack(directory: Path, document: dict[str, Any], mirror: str, *, is_ch
     """Apply a stack with `apply_and_check` and local state. Also assert that `diff` predicted the plan of an update."""
     document["terraform"].pop("backend", None)
     (directory / "main.tf.json").write_text(json.dumps(document, indent=2), "utf-8")
+    write_bundle(directory, document)
     terraform(directory, "init", "-input=false", f"-plugin-dir={mirror}")
     output = apply_and_check(directory, "-parallelism=32", is_checked=is_checked)
     applied = directory / "applied.json"

@@ -82,7 +82,8 @@ def test_variables_are_used(module: Path) -> None:
     assert len(re.findall(r"image += var\.image\n", text)) == 4  # three core nodes, and the workers
     assert not re.search(r'\bimage += "', text)
     assert re.search(r"cidr_ipv4 += var\.allowed_cidrs\[0\]\n", text)
-    assert 'file("${path.module}/files/start-node.sh")' in text
+    assert 'file("${path.module}/files/download-bundle.sh")' in text
+    assert 'filebase64("${path.module}/files/bundle.tar")' in text
 
 
 def test_no_local_has_a_name_that_a_team_would_choose(module: Path) -> None:

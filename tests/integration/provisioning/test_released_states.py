@@ -47,6 +47,8 @@ DISPOSABLE = re.compile(
 """The addresses of resources that only deliver the nodes' scripts, and of a stateless function that 0.6.0 removed."""
 WORKERS = re.compile(r"\w+\.(nodes_worker|aether_worker|nodes_launch-template_|nodes_scaling-policy_)")
 """The addresses of what only workers need. A file without a worker key no longer gets it."""
+UNUSED_IN_ACCOUNT = re.compile(r"negative-ttl|:alarm:TargetTracking-.*workers")
+"""The ARNs of that function, and of the alarms that AWS creates for the workers' autoscaler."""
 
 
 @pytest.fixture
@@ -141,7 +143,7 @@ def test_a_released_cluster_upgrades_without_loss(version: str, example: str, pl
     assert run(["deploy", "--yes"]) == 0
 
     assert find_lost(identities) == []
-    assert {each for each in resources - place.resources() if "negative-ttl" not in each} == set()
+    assert {each for each in resources - place.resources() if not UNUSED_IN_ACCOUNT.search(each)} == set()
     assert keys.items() <= place.keys().items()
     assert not nodes & place.nodes(), "every task or pod must get the new scripts"
     if version == PREVIOUS:
@@ -154,7 +156,9 @@ def test_a_released_cluster_upgrades_without_loss(version: str, example: str, pl
         plan = plan_new_bundle(place.stack)
         assert len(plan) < 1000
         assert not re.search(r"[A-Za-z0-9+/]{200}", "\n".join(plan)), "the plan shows no base64"
-        assert any(re.match(r" *\+ .*sha256sum ", line) for line in plan), "the plan shows the containers"
+        # A task names the version of its bundle in S3, which is unknown until apply.
+        change = r".* container_definitions +=.*" if example == "aws" else r" *\+ .*sha256sum "
+        assert any(re.match(change, line) for line in plan), "the plan shows that the containers change"
 
 
 @pytest.mark.weekly

@@ -7,6 +7,7 @@ from importlib import import_module
 from pathlib import Path
 
 import pytest
+from bundle_asset import write_bundle
 from real_terraform import find_mirror, terraform
 from team_stacks import PROVIDERS
 
@@ -18,5 +19,6 @@ def test_the_provider_accepts_the_composition(cloud: str, tmp_path: Path) -> Non
     stack = import_module(f"compositions.{cloud}").synthesize_stacks()["shop"]
     settings = {"required_providers": {source.partition("/")[2]: {"source": source}}}
     (tmp_path / "main.tf.json").write_text(json.dumps(stack | {"terraform": settings}), "utf-8")
+    write_bundle(tmp_path, stack)
     terraform(tmp_path, "init", "-input=false", f"-plugin-dir={mirror}")
     terraform(tmp_path, "validate")

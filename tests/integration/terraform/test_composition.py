@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 
 import pytest
+from bundle_asset import write_bundle
 from real_terraform import drop_newer_arguments, find_mirror, terraform
 from team_stacks import (
     CLASSES,
@@ -37,6 +38,7 @@ def test_terraform_validates_every_combination(cloud: str, tmp_path: Path) -> No
             # `validate` reads the assets whose hashes the stack contains. Any file will do.
             text = re.sub(r"assets/[\w/-]+\.zip", "main.tf.json", json.dumps(document, indent=2))
             (tmp_path / id_ / "main.tf.json").write_text(text, "utf-8")
+            write_bundle(tmp_path, document)
             variables = {each: f"${{var.{each}}}" for each in document.get("variable", ())}
             modules[id_] = {"source": f"./{id_}", **variables}
     variables = {each: {} for each in ("text", "image", "secret", "aether_allow_destructive", *LISTS, *MAPS)}

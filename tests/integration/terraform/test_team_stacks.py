@@ -51,7 +51,9 @@ def private_vpc(stack: Stack) -> None:
 def vpc_of_a_module(stack: Stack) -> None:
     subnets = {f"{kind}_subnet_ids": stack.strings(kind) for kind in ("private", "public")}
     network = aws.ExistingNetwork(stack, "network", vpc_id=stack.string("vpc"), **subnets)
-    lists: Any = {name: stack.strings(name) for name in ("admin_arns", "allowed_cidrs", "authorized_cidrs")}
+    lists: Any = {
+        name: stack.strings(name) for name in ("admin_principals", "allowed_cidrs", "authorized_cidrs")
+    }
     aws.EksCluster(stack, "orders", image=stack.string("image"), network=network, public=True, **lists)
     aws.Ec2Cluster(stack, "billing", image=IMAGE, network=network, secrets={"DB": stack.string("secret")})
 

@@ -103,7 +103,10 @@ def test_pods_get_the_entries_in_a_plan_of_the_real_provider(tmp_path: Path) -> 
     stack, workload = create_cluster("kubernetes", "AetherWorkload", "tags", "pod_annotations")
     workload.add_sidecar("otel", image="otel:1", environment=map_variable(stack, "sidecar"))
     document = json.loads(Testing.synth(stack))
-    pods, settings = only(document, "kubernetes_stateful_set_v1"), only(document, "kubernetes_config_map_v1")
+    pods = only(document, "kubernetes_stateful_set_v1")
+    [settings] = (
+        each for each in document["resource"]["kubernetes_config_map_v1"].values() if "data" in each
+    )
     del pods["spec"]["update_strategy"]  # The rollout gate needs a cluster.
     resources = {
         "kubernetes_stateful_set_v1": {"nodes": {name: pods[name] for name in ("metadata", "spec")}},

@@ -166,7 +166,7 @@ def start_without_bundle(vm: Vm) -> None:
         vm.guest.wait_until("journalctl --unit aether | grep 'cannot start: cannot download its bundle'")
         line = "the node cannot start: its bundle is missing or damaged"
         wait_for(lambda: line in vm.guest.read_cloud_log(), "the cause in the cloud's log")
-    vm.node.wait_until_joined()
+    vm.guest.wait_until(HAS_JOINED)
 
 
 def interrupt_installation(vm: Vm) -> None:
