@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 import tomllib
@@ -49,9 +50,11 @@ def extract_release(version: str, directory: Path, *paths: str) -> None:
 
 
 def combine_trees(version: str, directory: Path) -> None:
-    """Create the tree of a release, but with the package of this version."""
+    """Create the tree of a release, but with the package and the test helpers of this version."""
     extract_release(version, directory, ".", ":!constructs")
     (directory / "constructs").symlink_to(ROOT / "constructs")
+    # The helpers import private names, which are free to change. As copies, they read the release's manual.
+    shutil.copytree(ROOT / "tests/support", directory / "tests/support", dirs_exist_ok=True)
 
 
 def run_apps(directory: Path) -> Iterator[str]:

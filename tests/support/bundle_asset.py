@@ -14,8 +14,6 @@ from aether_infra.bundle.archive import pack_bundle
 def write_bundle(directory: Path, document: dict[str, Any]) -> None:
     """Write the bundle where the stack in a directory reads it, as a synthesis does."""
     for path in set(re.findall(r"assets/[\w./-]+/bundle\.tar(?:\.bz2)?", json.dumps(document))):
-        content = (
-            bz2.compress(pack_bundle()) if path.endswith(".bz2") else pack_bundle()
-        )  # Azure's is compressed
+        content = bz2.compress(pack_bundle()) if path.endswith(".bz2") else pack_bundle()
         (directory / path).parent.mkdir(parents=True, exist_ok=True)
         (directory / path).write_bytes(content)

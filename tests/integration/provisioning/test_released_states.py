@@ -154,9 +154,10 @@ def test_a_released_cluster_upgrades_without_loss(version: str, example: str, pl
 
     if version == PREVIOUS and example != "aws-ec2":
         plan = plan_new_bundle(place.stack)
-        assert len(plan) < 1000
-        assert not re.search(r"[A-Za-z0-9+/]{200}", "\n".join(plan)), "the plan shows no base64"
         # A task names the version of its bundle in S3, which is unknown until apply.
+        # Terraform therefore prints each old definition in full.
+        assert len(plan) < (1500 if example == "aws" else 1000)
+        assert not re.search(r"[A-Za-z0-9+/]{200}", "\n".join(plan)), "the plan shows no base64"
         change = r".* container_definitions +=.*" if example == "aws" else r" *\+ .*sha256sum "
         assert any(re.match(change, line) for line in plan), "the plan shows that the containers change"
 
