@@ -25,14 +25,14 @@ class BlockListElement(TerraformElement):
 
     def __init__(self, scope: Construct, id_: str, element_type: str | None = None) -> None:
         super().__init__(scope, id_, element_type)
-        _check_other_elements(stack_of(scope))
+        self._own_stack = stack_of(scope)
+        _check_other_elements(self._own_stack)
 
     def _list_blocks(self, **blocks: list[dict[str, Any]]) -> dict[str, Any]:
         """Call this in `to_terraform`, which cdktf calls just before it merges the stack's overrides."""
-        stack = stack_of(self)
-        for kind, override in _read_overrides(stack).items():
+        for kind, override in _read_overrides(self._own_stack).items():
             if kind in blocks and isinstance(override, dict):
-                stack.add_override(kind, [override])
+                self._own_stack.add_override(kind, [override])
         return blocks
 
 
