@@ -42,7 +42,7 @@ def test_the_documented_database_gets_no_warning(url_key: str) -> None:
 )
 def test_a_production_example_follows_the_checklist(path: Path) -> None:
     tables = tomllib.loads(path.read_text("utf-8"))
-    assert tables["cloud"].keys() >= {"state", "max_concurrent_requests", "domain"}
+    assert tables["cloud"].keys() >= {"state", "domain"}
     assert "@sha256:" in tables["cloud"]["image"]
     assert tables["database"]["jdbc_url"].endswith(PARAMETERS)
     assert tables["database"]["pool_config"] == DATABASE["pool_config"]

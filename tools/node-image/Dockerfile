@@ -1,4 +1,4 @@
-# A released Aether node with a current JDK, the current Netty 4.2, PostgreSQL's JDBC driver and HAProxy.
+# A released Aether node with a current JDK, the current Netty 4.2 and PostgreSQL's JDBC driver.
 #
 #   docker build --platform linux/amd64 --pull --no-cache --tag my-node:1.0.0 "$(aether-infra docs --path node-image)"
 #
@@ -17,9 +17,8 @@ ARG JDBC_VERSION
 RUN sh /patch/add-jdbc-driver.sh /patch/aether-node.jar
 
 FROM eclipse-temurin:25-noble
-RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates haproxy openssl wget \
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates openssl wget \
     && rm -rf /var/lib/apt/lists/* \
     && install --directory --owner 1000 --group 1000 /data
 COPY --from=patch /patch/aether-node.jar /app/aether-node.jar
-COPY --chown=1000:1000 haproxy.cfg /app/
 USER 1000:1000
