@@ -60,7 +60,8 @@ def test_a_shared_principal_gets_a_condition_where_google_accepts_one(
 def test_the_manual_and_the_api_reference_say_what_conditions_mean_for_gcloud() -> None:
     """In a policy with a condition, gcloud's commands prompt for one, and fail without a terminal."""
     for text in ((ROOT / "docs/clouds/gcp.md").read_text("utf-8"), gcp.GkeCluster.grant.__doc__ or ""):
-        assert all(each in text for each in ("add-iam-policy-binding", "--condition=None", "0.11.0"))
+        assert all(each in text for each in ("add-iam-policy-binding", "--condition=None"))
+    assert "remove-iam-policy-binding --condition=None" in (ROOT / "CHANGELOG.md").read_text("utf-8")
 
 
 @pytest.mark.further

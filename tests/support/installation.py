@@ -34,7 +34,15 @@ def create_repository(directory: Path) -> Path:
     """Create a Git repository with this project, including its uncommitted changes."""
     for name in ("applications", "apps", "constructs", "docs", "tools"):
         shutil.copytree(ROOT / name, directory / name, ignore=shutil.ignore_patterns("__pycache__", "_build"))
-    for name in (".gitignore", "LICENSE", "README.md", "package.json", "package-lock.json", "pyproject.toml"):
+    for name in (
+        ".gitignore",
+        "CHANGELOG.md",
+        "LICENSE",
+        "README.md",
+        "package.json",
+        "package-lock.json",
+        "pyproject.toml",
+    ):
         shutil.copy(ROOT / name, directory)
     author = ("-c", "user.name=Test", "-c", "user.email=test@example.com")
     for arguments in (["init", "--quiet"], ["add", "."], [*author, "commit", "--quiet", "--message=Test"]):

@@ -8,7 +8,7 @@
 
 FROM python:3.13-slim AS build
 ARG EXTRA
-COPY pyproject.toml README.md LICENSE package.json package-lock.json /source/
+COPY pyproject.toml README.md CHANGELOG.md LICENSE package.json package-lock.json /source/
 COPY constructs /source/constructs
 COPY constraints.txt /source/
 # pip only warns of an unknown extra, and the image would then fail at its first start.

@@ -13,6 +13,7 @@ _PACKAGE: Final = Path(__file__).resolve().parents[1]
 ROOT: Final = _PACKAGE / "bundled" if (_PACKAGE / "bundled").is_dir() else _PACKAGE.parents[1]
 """An editable installation reads the files from its checkout."""
 REFERENCE_FILES: Final = (
+    "CHANGELOG.md",
     "docs/**/*.md",
     "apps/*_stack.py",
     "apps/examples/*.toml",

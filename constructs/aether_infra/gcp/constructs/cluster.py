@@ -68,8 +68,7 @@ class GoogleCluster(CloudCluster):
         other's on a bucket, topic, subscription or repository, and for a basic role or a reference to a role.
 
         On GKE or with `service_account`, other grants on a project, secret or key have a condition, so your own
-        `gcloud … add-iam-policy-binding` there needs `--condition=None`. If 0.11.0 or earlier first applied such a
-        grant, removing it leaves the old binding: revoke that with gcloud.
+        `gcloud … add-iam-policy-binding` there needs `--condition=None`.
 
         Args:
             role: the role, such as `roles/storage.objectUser`.
