@@ -34,7 +34,8 @@ def test_every_listed_file_can_be_printed(capsys):
         ("aws.toml", "apps/examples/aws.toml"),
         ("../clouds/aws.md#update", "docs/clouds/aws.md"),
         ("aws-deploy-policy.json", "tools/aws-deploy-policy.json"),
-        ("node-image/", "tools/node-image"),
+        ("node-image/", "images/node-image"),
+        ("tools/node-image/Dockerfile", "images/node-image/Dockerfile"),
     ],
 )
 def test_the_end_of_a_path_is_enough(name, path, capsys):

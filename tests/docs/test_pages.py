@@ -74,7 +74,7 @@ def test_contributor_guides_refer_to_existing_code(guide: str) -> None:
     references = re.findall(r"(?:`(\w+)`\s+in\s+)?`([\w-]+/[\w/-]+\.\w+)`", page)
     assert references
     for name, path in references:
-        is_source = not path.startswith(("apps/", "benchmarks/", "constructs/", "docs/", "tests/", "tools/"))
+        is_source = not re.match("(apps|benchmarks|constructs|docs|images|tests|tools)/", path)
         base = ROOT / "constructs/aether_infra" if is_source else ROOT
         assert name in (base / path).read_text("utf-8")
 

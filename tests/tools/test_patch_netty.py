@@ -11,7 +11,7 @@ from doc_pages import ROOT
 
 from aether_infra.cluster.releases import DEFAULT_IMAGE
 
-RECIPE = ROOT / "tools/node-image"
+RECIPE = ROOT / "images/node-image"
 
 
 def test_the_recipe_patches_the_default_image() -> None:

@@ -19,7 +19,7 @@ REFERENCE_FILES: Final = (
     "apps/examples/*.toml",
     "tools/*-policy.json",
     "tools/checkov.yaml",
-    "tools/node-image/*",
+    "images/node-image/*",
 )
 DEMO: Final = ROOT / "applications/demo"
 DEMO_APPLICATION: Final = ("demo-hello-1.0.0.jar", "blueprint.toml")

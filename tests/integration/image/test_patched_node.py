@@ -25,7 +25,7 @@ pytestmark = [
     pytest.mark.real,
     pytest.mark.skipif(not JAR, reason="AETHER_NODE_JAR is not set: no real nodes"),
 ]
-RECIPE = ROOT / "tools/node-image"
+RECIPE = ROOT / "images/node-image"
 NETTY = re.compile(r"io/netty/|META-INF/(native/.*netty|maven/io\.netty/|io\.netty\.versions)")
 DRIVER = re.compile(r"org/postgresql/|META-INF/(maven|services)/(org\.postgresql|java\.sql\.Driver)")
 KEY = "admin-0123456789"

@@ -113,7 +113,7 @@ def start(tmp_path_factory):
     built = tmp_path_factory.mktemp("jars")
     jar = build_with_router(Path(__file__).with_name("routers") / "ledger/HelloRoutes.java", built)
     node_jar = Path(shutil.copy(NODE_JAR, built))
-    subprocess.run(["sh", ROOT / "tools/node-image/add-jdbc-driver.sh", node_jar], check=True, timeout=500)
+    subprocess.run(["sh", ROOT / "images/node-image/add-jdbc-driver.sh", node_jar], check=True, timeout=500)
     names = (f"ledger{number}" for number in itertools.count())
 
     @contextmanager

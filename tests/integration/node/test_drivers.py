@@ -148,7 +148,7 @@ def database():
 def start(tmp_path_factory, database):
     built = tmp_path_factory.mktemp("drivers")
     jar = shutil.copy(NODE_JAR, built)
-    subprocess.run(["sh", ROOT / "tools/node-image/add-jdbc-driver.sh", jar], check=True, timeout=500)
+    subprocess.run(["sh", ROOT / "images/node-image/add-jdbc-driver.sh", jar], check=True, timeout=500)
     source = Path(__file__).with_name("Drivers.java")
     subprocess.run(
         [find_jdk() / "bin/javac", "-proc:none", "-cp", jar, "-d", built, source], check=True, timeout=300

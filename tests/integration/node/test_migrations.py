@@ -170,7 +170,7 @@ def servers():
 @pytest.fixture(scope="module")
 def start(servers, tmp_path_factory):
     node_jar = Path(shutil.copy(NODE_JAR, tmp_path_factory.mktemp("jars")))
-    subprocess.run(["sh", ROOT / "tools/node-image/add-jdbc-driver.sh", node_jar], check=True, timeout=500)
+    subprocess.run(["sh", ROOT / "images/node-image/add-jdbc-driver.sh", node_jar], check=True, timeout=500)
     tables = {"database": describe_datasources(servers[1].port)}
 
     @contextmanager

@@ -16,6 +16,6 @@ def image_jar(tmp_path) -> Path:
     """The JAR of the manual's image. The manual's other files are written to `manual/` beside it."""
     jar = tmp_path / "aether-node.jar"
     for script, *arguments in (("patch-netty.sh", NODE_JAR, jar), ("add-jdbc-driver.sh", jar)):
-        subprocess.run(["sh", ROOT / "tools/node-image" / script, *arguments], check=True, timeout=500)
+        subprocess.run(["sh", ROOT / "images/node-image" / script, *arguments], check=True, timeout=500)
     database_manual.write_files(tmp_path / "manual")
     return jar

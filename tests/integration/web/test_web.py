@@ -31,7 +31,7 @@ TOKENS = {"security_mode": "jwt", "jwks_url": "${env:JWKS_URL}", "issuer": "logi
 @pytest.fixture(scope="module")
 def patched_jar(tmp_path_factory):
     jar = tmp_path_factory.mktemp("image") / "aether-node.jar"
-    subprocess.run(["sh", ROOT / "tools/node-image/patch-netty.sh", NODE_JAR, jar], check=True, timeout=500)
+    subprocess.run(["sh", ROOT / "images/node-image/patch-netty.sh", NODE_JAR, jar], check=True, timeout=500)
     return jar
 
 

@@ -77,7 +77,7 @@ class Builder:
         self.guest.run(self.manager_command(extra, image))
 
     def manager_command(self, extra: str, image: str) -> str:
-        options = f"--file tools/manager/Dockerfile --build-arg EXTRA={extra} --tag {image}"
+        options = f"--file images/manager/Dockerfile --build-arg EXTRA={extra} --tag {image}"
         return f"cd {self._checkout}; {BUILD} {options} ."
 
     def build_node(self, node_jar: str, image: str) -> None:
@@ -92,7 +92,7 @@ class Builder:
         self._build_base("temurin", "eclipse-temurin:25-noble")
         self._build_base("maven", "maven:3-eclipse-temurin-25")
         self._build_base("aether", DEFAULT_IMAGE)
-        self.guest.run(f"{BUILD} --tag {image} {self._checkout}/tools/node-image")
+        self.guest.run(f"{BUILD} --tag {image} {self._checkout}/images/node-image")
 
     def _build_base(self, stage: str, image: str) -> None:
         self.guest.run(f"{BUILD} --target {stage} --tag {image} /share/{self._bases.name}")

@@ -53,7 +53,7 @@ def download_wheels(extra: str, python_version: str) -> Path:
 
 def download_libraries(node_jar: str) -> Path:
     """Return a Maven repository with what the node's recipe needs."""
-    recipe = ROOT / "tools/node-image"
+    recipe = ROOT / "images/node-image"
 
     def download(directory: Path) -> None:
         options = f"MAVEN_OPTS={os.environ.get('MAVEN_OPTS', '')} -Dmaven.repo.local={directory}"

@@ -2,7 +2,7 @@
 #
 # Build it from the project root:
 #
-#   docker build --platform linux/amd64 --file tools/manager/Dockerfile --build-arg EXTRA=runtime-aws --tag aether-manager:1.0.0 .
+#   docker build --platform linux/amd64 --file images/manager/Dockerfile --build-arg EXTRA=runtime-aws --tag aether-manager:1.0.0 .
 #
 # docs/how-to/manager.md lists the values of EXTRA and explains how to deploy the image.
 
