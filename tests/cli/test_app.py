@@ -19,7 +19,7 @@ from demo_types import rename_response
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aether_infra.applications import responses, rollout, serving_copy, session
+from aether_infra.applications import responses, rollout, session, strategies
 from aether_infra.applications.desired import Entry, Record, Version
 from aether_infra.applications.jars import Resource, parse_manifest, read_slice
 from aether_infra.cli.main import run
@@ -46,8 +46,7 @@ def nodes(monkeypatch: pytest.MonkeyPatch) -> Iterator[Nodes]:
     monkeypatch.setenv("AETHER_API_KEY", "admin-key")
     monkeypatch.setattr(session, "POLL_SECONDS", 0.01)
     monkeypatch.setattr(rollout, "SETTLE_SECONDS", 1)
-    for name in ("EVERYWHERE_SECONDS", "RETURN_SECONDS", "PUBLISH_SECONDS"):
-        monkeypatch.setattr(serving_copy, name, 0)
+    monkeypatch.setattr(strategies, "PUBLISH_SECONDS", 0)
     fake = application_api.Cluster(KEYS, storage="ok")
     with application_api.serve(fake) as url:
         monkeypatch.setenv("AETHER_URL", url)

@@ -15,7 +15,7 @@ import pytest
 from attrs import evolve
 from library_jars import read_files
 
-from aether_infra.applications import rollout, serving_copy, session
+from aether_infra.applications import rollout, session, strategies
 from aether_infra.applications.forwarding_workers import PROBLEM, UPGRADE_STEP
 from aether_infra.applications.jars import BLUEPRINT, MANIFEST, RESOURCES, Blueprint
 from aether_infra.applications.unrepaired_nodes import OFF_PROBLEM, OUTDATED_PROBLEM
@@ -113,8 +113,7 @@ def cluster(monkeypatch, tmp_path):
     monkeypatch.setenv("AETHER_API_KEY", "admin-key")
     monkeypatch.setattr(session, "POLL_SECONDS", 0.01)
     monkeypatch.setattr(rollout, "SETTLE_SECONDS", 1)
-    for name in ("EVERYWHERE_SECONDS", "RETURN_SECONDS", "PUBLISH_SECONDS"):
-        monkeypatch.setattr(serving_copy, name, 0)
+    monkeypatch.setattr(strategies, "PUBLISH_SECONDS", 0)
     fake = Cluster({"admin-key": "ADMIN"}, storage="ok")
     fake.report(format_repaired(1536))
     with application_api.serve(fake) as fake.url:

@@ -21,7 +21,7 @@ from demo_builds import CANNOT_START, REJECTED, build_demo, write_target
 from python_executable import write_python_executable
 from servers import reserve_port
 
-from aether_infra.applications import serving_copy, session, strategies
+from aether_infra.applications import session, strategies
 from aether_infra.applications.desired import SharedState
 from aether_infra.applications.node_jvms import read_jvms
 from aether_infra.applications.packing import pack_jar
@@ -119,7 +119,7 @@ def computer(tmp_path, monkeypatch):
     for module, name in (
         (session, "POLL_SECONDS"),
         (node, "POLL_SECONDS"),
-        (serving_copy, "PUBLISH_SECONDS"),
+        (strategies, "PUBLISH_SECONDS"),
     ):
         monkeypatch.setattr(module, name, 0.001)
     for name in ("QUIET_SECONDS", "PATIENT_SECONDS"):

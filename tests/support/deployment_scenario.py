@@ -13,15 +13,12 @@ from simulation import Killed, Simulation
 
 from aether_infra.applications import lock, observed
 from aether_infra.applications.desired import SharedState
-from aether_infra.applications.jars import Blueprint, original_of, read_slice
+from aether_infra.applications.jars import Blueprint, read_slice
 from aether_infra.applications.repository import checksum
 from aether_infra.applications.transaction import Transaction, begin
-from aether_infra.cluster.protocol import COPY_ID_PREFIX
 from aether_infra.errors import AetherInfraError
 
 MAX_OUTAGE_SECONDS = 30
-COPY_SECONDS = 600
-"""How long the leader may keep a temporary copy: the supervisor's `COPY_TIMEOUT`."""
 SHOP, OTHER = "org.example:shop", "org.example:other"
 CLIENTS = "clients"
 """Watches the shop together with its temporary copies."""
@@ -96,21 +93,9 @@ class Scenario:
         return self.slices in groups.values()
 
     @property
-    def copies(self) -> list[str]:
-        """The blueprints of temporary copies, and the slices that Aether maintains for them."""
-        slices = [
-            artifact for artifact, _ in self.cluster.targets.values() if artifact != original_of(artifact)
-        ]
-        return [id_ for id_ in self.cluster.blueprints if id_.startswith(COPY_ID_PREFIX)] + slices
-
-    @property
     def stops(self) -> dict[str, int]:
-        """How often each slice was stopped, except those of copies."""
-        return {
-            artifact: count
-            for artifact, count in self.cluster.stops.items()
-            if artifact == original_of(artifact)
-        }
+        """How often each slice was stopped."""
+        return dict(self.cluster.stops)
 
     def run(
         self,
@@ -154,8 +139,6 @@ class Scenario:
         simulation.before_request = lambda *_: None
         simulation.sleep(60)
         assert any(map(self.serves, versions))
-        for _ in range(COPY_SECONDS // 10):
-            simulation.sleep(10 if self.copies else 0)
         simulation.sleep(1)
         jars = next(filter(self.serves, versions))
         running = {artifact for artifact, _ in self.cluster.instances if SHOP in artifact}
@@ -179,4 +162,3 @@ class Scenario:
         stuck = (f"ACTIVATING on {self.cluster.nodes[-1]}",) if is_stuck else ()
         assert not [each for each in observed.find_problems(api, state, desired) if not each.endswith(stuck)]
         assert not state.locks
-        assert not self.copies

@@ -31,15 +31,14 @@ from aether_infra.applications import (
     failover,
     lock,
     rollout,
-    serving_copy,
     session,
+    strategies,
     transaction,
     unsaved,
     workers,
 )
 from aether_infra.applications.desired import Record
 from aether_infra.applications.repository import checksum
-from aether_infra.cluster.protocol import COPY_ID_PREFIX
 from aether_infra.operations import worker_health
 from aether_infra.remote import management_api
 from aether_infra.remote.management_api import ApiError, ManagementApi, NoResponseError
@@ -134,7 +133,7 @@ class Simulation:
         for module in (
             attempt,
             failover,
-            serving_copy,
+            strategies,
             lock,
             rollout,
             session,
@@ -261,8 +260,7 @@ class Simulation:
             is_ignored = {base(each) for found in cluster.blueprints.values() for each in found} - {
                 *cluster.targets
             }
-            has_plan = self._is_changing or any(id_.startswith(COPY_ID_PREFIX) for id_ in cluster.blueprints)
-            is_due = has_plan and (is_ignored or cluster.now - self._seen_at >= lock.EXPIRY_SECONDS)
+            is_due = self._is_changing and (is_ignored or cluster.now - self._seen_at >= lock.EXPIRY_SECONDS)
             if not is_locked and (is_due or seen != self._seen):
                 self._seen, self._seen_at = seen, cluster.now
                 self._supervise("keep")

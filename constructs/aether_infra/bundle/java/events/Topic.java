@@ -26,7 +26,7 @@ import repairs.StoppedSlices;
 /**
  * Delivers an event to one build of each subscriber, and confirms it only if all of them have succeeded.
  *
- * <p>Aether delivers an event to every build, so also to a temporary copy, and confirms it whatever happens. Its nodes
+ * <p>Aether delivers an event to every build, so to both versions during a release, and confirms it whatever happens. Its nodes
  * share one entry for a subscription, which the first node that unloads its instance removes.
  */
 public final class Topic implements Publisher {
@@ -71,22 +71,23 @@ public final class Topic implements Publisher {
         InvocationHandler handler, Artifact slice, SliceBridge bridge, NodeDeploymentManager$NodeDeploymentState$ActiveNodeDeploymentState node
     ) {
         RecordedSubscribers.store = node.kvStore();
-        var deployed = new HashSet<Artifact>();
+        var deployed = new HashMap<Artifact, Set<Artifact>>();
         for (Object value : node.kvStore().snapshot().values()) {
             if (value instanceof AppBlueprintValue stored) {
                 var application = new HashSet<Artifact>();
                 for (var each : stored.blueprint().loadOrder()) {
                     application.add(each.artifact());
                 }
-                // The blueprint grows with each stage, so the slices that have started before get the new set too.
+                // A slice that a release leaves unchanged belongs to both versions.
                 for (Artifact each : application) {
-                    APPLICATIONS.put(each, application);
-                    deployed.add(each);
+                    deployed.computeIfAbsent(each, _ -> new HashSet<>()).addAll(application);
                 }
             }
         }
+        // The blueprint grows with each stage, so the slices that have started before get the new set too.
+        APPLICATIONS.putAll(deployed);
         var undeployed = new HashSet<>(APPLICATIONS.keySet());
-        undeployed.removeAll(deployed);
+        undeployed.removeAll(deployed.keySet());
         retired = undeployed;
         for (Artifact each : undeployed) {
             if (handler.localSlice(each).isEmpty()) {
@@ -158,11 +159,11 @@ public final class Topic implements Publisher {
 
     /**
      * The publisher's own build of a subscriber has the same event types. So it comes first, even if it has just stopped.
-     * Of other builds, one on this node comes first, and then an original before its copy.
+     * Of other builds, one on this node comes first.
      */
     private int rank(TopicSubscription subscription, boolean isOwn) {
         Artifact slice = subscription.artifact();
-        int bonus = (isOwn ? 10 : 0) + (copyOf(slice.asString()).isEmpty() ? 1 : 0);
+        int bonus = isOwn ? 10 : 0;
         if (runsHere(slice)) {
             return 6 + bonus;
         }
@@ -188,18 +189,12 @@ public final class Topic implements Publisher {
         return !own.isEmpty() && !StoppedSlices.contains(own.unwrap());
     }
 
-    /** The prefix of a temporary copy; empty for any other slice. */
-    private static String copyOf(String name) {
-        String prefix = name.substring(0, name.indexOf('.') + 1);
-        return prefix.matches(protocol.Protocol.COPY_PATTERN + "\\.") ? prefix : "";
-    }
-
     private static String nameOf(TopicSubscription subscription) {
         return nameOf(subscription.artifact().asString());
     }
 
-    /** What all builds and copies of a slice have in common. */
+    /** What all builds of a slice have in common. */
     static String nameOf(String artifact) {
-        return artifact.substring(copyOf(artifact).length(), artifact.lastIndexOf(':'));
+        return artifact.substring(0, artifact.lastIndexOf(':'));
     }
 }

@@ -114,6 +114,22 @@ final class Repairs {
             final String leader = "ClusterDeploymentManager$ClusterDeploymentState$Active";
             patcher.redirect(AETHER + "deployment/cluster/" + leader, leader + ".handleSliceTargetChange", 1, "Targets.change");
         }
+        if (isWanted.test("versions")) {
+            final String manager = AETHER + "deployment/cluster/ClusterDeploymentManager$";
+            final String state = "ClusterDeploymentManager$ClusterDeploymentState";
+            final String leader = manager + "ClusterDeploymentState$Active";
+            patcher.redirect(leader, state + "$Active.handleAppBlueprintChange", 1, "Versions.apply");
+            patcher.redirect(leader, "BlueprintId.equals", 1, "Versions.mayShare");
+            patcher.redirect(leader, state + "$Active.handleAppBlueprintRemoval", 1, "Versions.delete");
+            patcher.redirect(leader, state + "$Active.rollbackBlueprintForArtifact", 1, "Versions.rollBack");
+            patcher.redirect(manager + "1clusterDeploymentManager", state + ".onSliceTargetRemove", 1, "Versions.removeTarget");
+        }
+        if (isWanted.test("routes")) {
+            final String registry = "HttpRouteRegistry$1httpRouteRegistry";
+            patcher.redirect(AETHER + "http/" + registry, "KVStoreNotification$ValuePut.cause", 2, "RemoteRoutes.publish");
+            patcher.redirect(AETHER + "http/" + registry, "KVStoreNotification$ValueRemove.cause", 1, "RemoteRoutes.unpublish");
+            patcher.redirect(AETHER + "http/" + registry, registry + ".removeNodeFromAllRoutes", 1, "RemoteRoutes.removeNode");
+        }
         if (isWanted.test("activations")) {
             final String node = "NodeDeploymentManager$NodeDeploymentState$ActiveNodeDeploymentState";
             patcher.redirect(AETHER + "deployment/node/" + node, node + ".handleSliceNotFoundForActivation", 1, "Activations.unloadAgain");

@@ -19,14 +19,14 @@ import org.pragmatica.lang.Option;
 public final class Targets {
     public static void change(Active leader, SliceTargetKey key, SliceTargetValue target) {
         if (isDeleted(leader, target.owningBlueprint())) {
-            leader.submitBatch(List.of(undo(leader, key)));
+            leader.submitBatch(List.of(restore(leader, key)));
         } else {
-            leader.handleSliceTargetChange(key, target);
+            Versions.changeTarget(leader, key, target);
         }
     }
 
-    /** The leader has ignored the write, so it still knows the slice's target. */
-    private static KVCommand undo(Active leader, SliceTargetKey key) {
+    /** The write that makes a slice's target agree with what the leader runs. */
+    static KVCommand restore(Active leader, SliceTargetKey key) {
         for (Blueprint slice : leader.blueprints().values()) {
             if (key.artifactBase().matches(slice.artifact()) && !isDeleted(leader, slice.owner())) {
                 return new KVCommand.Put(key, SliceTargetValue.sliceTargetValue(

@@ -15,6 +15,7 @@ function assess_slice(name, slice) {
 }
 
 $1 == "want" { want_slice(without_version($2), $3) }
+$1 == "other" { add_instances($2, $3, $4) }
 $1 == "run" { add_instances($2, $3, $5) }
 END {
     for (slice in owner) assess_slice(owner[slice], slice)

@@ -1,7 +1,7 @@
 # Carry out the actions that `plan-applications.awk` plans.
 #
-# Reads: API_DEPLOY_BLUEPRINT API_SCALE APPLICATIONS COPY_PATTERN FAST_INTERVAL KEY_APPLIED KEY_DESIRED KEY_EPOCH
-#   OWN_GROUP SUPERVISOR UPDATES_IN_PLACE connected_count record
+# Reads: API_DEPLOY_BLUEPRINT API_SCALE APPLICATIONS FAST_INTERVAL KEY_APPLIED KEY_DESIRED KEY_EPOCH
+#   OWN_GROUP SUPERVISOR UPDATES_IN_PLACE record
 # Sets: record
 
 # Writes the next generation of `record`, with the running versions of some applications.
@@ -22,8 +22,7 @@ has_blueprint() { # `have` facts, id
     echo "$1" | grep -qF "have $2 "
 }
 stage_slices() { # record, application, last stage or `all`
-    wanted_slices "$1" |
-        awk -v id="$2" -v last="$3" -v nodes="$connected_count" -f "$SUPERVISOR/keeper/select-stage.awk"
+    wanted_slices "$1" | awk -v id="$2" -v last="$3" -f "$SUPERVISOR/keeper/select-stage.awk"
 }
 send_stage() { # record, application, last stage or `all`, and '' if the autoscaler may lower the counts
     stage_slices "$@" | apply_blueprint "$2" ${4+"$4"}
@@ -54,24 +53,9 @@ start_application() { # record, application, last stage or `all`, `have` facts
     fi
     apply_stage "$1" "$2" "$3"
 }
-# Prints a JAR with nothing but a manifest of 512 bytes, which is enough for a blueprint. Java ignores the checksum.
-print_placeholder() { # slice
-    zip_entry='\12\0\0\0\0\0\0\0\41\0\0\0\0\0\0\2\0\0\0\2\0\0\24\0\0\0'
-    # shellcheck disable=SC2059 # only a format has escapes
-    printf "PK\\3\\4$zip_entry%s%-511s\\nPK\\1\\2\\12\\0$zip_entry\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0%s" META-INF/MANIFEST.MF \
-        "$(printf 'Slice-Artifact: %s\nSlice-Class: None\nPadding: -' "$1")" META-INF/MANIFEST.MF
-    printf 'PK\5\6\0\0\0\0\1\0\1\0B\0\0\0\62\2\0\0\0\0'
-}
-# Only the deletion of a blueprint stops a slice, so it gets a temporary one. No node saves the JARs of a temporary copy.
-# Its slices may still belong to its deleted blueprint, and Aether would then ignore one with another id.
+# Only the deletion of a blueprint stops a slice, so it gets a temporary one.
 evict_slice() { # slice
     eviction=${OWN_GROUP}evict:1.0.0
-    # shellcheck disable=SC2254 # a pattern
-    case $1 in $COPY_PATTERN.*)
-        eviction=$OWN_GROUP${1%%.*}:1.0.0
-        print_placeholder "$1" >/tmp/placeholder.jar && put_jar /tmp/placeholder.jar "$(jar_path "$1")"
-        ;;
-    esac
     echo "$1 1" | apply_blueprint "$eviction" && pause "$FAST_INTERVAL" && delete_blueprint "$eviction"
 }
 act_on_application() { # action, application or slice, detail, `have` facts

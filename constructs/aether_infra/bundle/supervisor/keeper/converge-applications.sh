@@ -1,20 +1,14 @@
 # The leader's work: make the cluster's applications match the record.
 #
-# Reads: API_WRITE_ONCE COPY_ID_PREFIX COPY_TIMEOUT KEY_APPLIED KEY_DESIRED OWN_GROUP REPEATED_WRITE_TIMEOUT REPLACING
-#   SUPERVISOR connected_count have locks overrides planned_since record
+# Reads: API_WRITE_ONCE KEY_APPLIED KEY_DESIRED OWN_GROUP REPLACING SUPERVISOR connected_count have locks overrides
+#   record
 # Sets: connected_count have is_changing
 
 # Reads facts, and prints actions.
 plan_applications() { # `yes` if the record has been applied
-    awk -v is_applied="$1" -v copy_timeout="$COPY_TIMEOUT" -v repeat_timeout="$REPEATED_WRITE_TIMEOUT" \
-        -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
+    awk -v is_applied="$1" -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
         -f "$SUPERVISOR/keeper/read-facts.awk" -f "$SUPERVISOR/keeper/plan-applications.awk" |
         sed 's/ $//' | sort
-}
-observe_copies() {
-    case $have in *"$COPY_ID_PREFIX"*) ;; *) return ;; esac
-    printf '%s\n' "$(record_rows "$record")" "$overrides" "$planned_since" |
-        awk -v time="$(now)" -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/copy-facts.awk"
 }
 check_applied() { # record; prints yes or no
     set -- "$1" "$(override "$KEY_APPLIED")"
@@ -55,12 +49,10 @@ converge_applications() { # the ids of the connected nodes
         ;;
     esac
     connected_count=$(core_ids | grep -cxF -- "$1")
-    recall_copy_ages
-    plan=$(printf '%s\n' "$(wanted_slices "$record")" "$have" "$slice_facts" "$(list_overdue)" "$(observe_copies)" \
+    plan=$(printf '%s\n' "$(wanted_slices "$record")" "$have" "$slice_facts" "$(list_overdue)" \
         "nodes $connected_count" | plan_applications "$(check_applied "$record")")
     track_plan "$plan"
-    share_copy_ages
-    echo "$plan" | grep -q '^delete ' || mark_applied "$record"
+    echo "$plan" | grep -q -e '^delete ' -e ' to replace it$' || mark_applied "$record"
     if echo "$plan" | grep -qvE '^(ignore |$)'; then
         execute_plan "$plan" "$have"
     else

@@ -18,7 +18,7 @@
 #   scale APPLICATION SLICE COUNT  ask for its missing instances. Aether does not replace one that has failed
 #   evict SLICE                    stop a slice that belongs to no blueprint
 #   wait APPLICATION REASON        nothing can be done yet
-#   ignore APPLICATION             its blueprint is not in the record, but runs nothing. `measure` also uses this line
+#   ignore APPLICATION             its blueprint is not in the record, but runs nothing.
 
 function keep_lowest(values, key, value) {
     if (!(key in values) || value < values[key]) values[key] = value
@@ -34,23 +34,10 @@ function inspect_blueprint(application, slice,    holder) {
     if (holder != application) is_foreign[application] = 1
     if (all[slice] && !((holder, slice) in has)) is_live[application] = 1
     if (!active[slice]) keep_lowest(pending, application, slice)
-    if (is_copy(slice) && active[slice] && original_name(slice) in wanted_by) covered[application] = wanted_by[original_name(slice)]
 }
-# For how long this has been called for a name in every plan: see `planned-since.awk`.
-function measure(name) {
-    print "ignore", name
-    return seconds[name] + 0
-}
-# A temporary copy serves until the recorded version runs on every node. If it has the same code, it also stays while Aether
-# may unload an instance of that version: see `applications/serving_copy.py`. A reset is a stop, and so starts that time again.
-function keeps_copy(copy, application) {
-    # A copy that lacks a slice responds with errors, and Aether's repository may have lost the JAR of that slice.
-    if ((measure(copy "/age") >= copy_timeout || copy in pending) && !is_down[application]) return 0
-    if (is_short[application]) {
-        print "wait", copy, "for", application, "to run on every node"
-        return 1
-    }
-    return is_same_code[copy] && (has_wrong_state[application] || measure(copy "/stable") < repeat_timeout)
+# After an interrupted release, the other version serves until the recorded one runs.
+function is_still_needed(application, current) {
+    return is_applied != "yes" && current != application && is_live[application] && !(application in pending) && is_down[current]
 }
 function foreign_action(application, other,    is_leftover) {
     # From 1.0-rc4 on, an update keeps the old blueprint, and the slices that only it has.
@@ -72,24 +59,24 @@ function block_owners(application,    pair, parts, name) {
 function plan_foreign(application,    name, current, action) {
     name = without_version(application)
     if (name in recorded) current = recorded[name]
-    if (application in covered && keeps_copy(application, covered[application])) return
+    if (is_still_needed(application, current)) {
+        print "wait", application, "for", current, "to replace it"
+        return
+    }
     action = foreign_action(application, current != application && current in has_blueprint ? current : "")
     print action
     if (action ~ /^ignore /) return
     blocker[current] = application
     block_owners(application)
 }
-# Aether keeps trying to start the slice of a copy whose JAR is lost.
 function is_stray(slice) {
-    return (active[slice] || (all[slice] && is_copy(slice))) && !(without_version(slice) in is_known)
+    return active[slice] && !(without_version(slice) in is_known)
 }
 
 # Applications of the record
 
 function inspect_wanted(application, slice) {
     if (!active[slice]) is_down[application] = 1
-    if (active[slice] < nodes || !((application, slice) in has)) is_short[application] = 1
-    if (is_misreported[slice]) has_wrong_state[application] = 1
     keep_highest(last_stage, application, stage_of[slice])
     if ((application, slice) in has) inspect_instances(application, slice)
     else keep_lowest(missing_stage, application, stage_of[slice])
@@ -147,6 +134,11 @@ function plan_recorded(application) {
 }
 
 END {
+    # Without a blueprint, the rows of a version that has no target are stale.
+    for (pair in has) {
+        split(pair, parts, SUBSEP)
+        if (parts[2] in other_all) add_instances(parts[2], other_active[parts[2]], other_all[parts[2]], 0, "-")
+    }
     for (slice in owner) inspect_wanted(owner[slice], slice)
     for (pair in has) {
         split(pair, parts, SUBSEP)

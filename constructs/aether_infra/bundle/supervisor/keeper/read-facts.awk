@@ -6,9 +6,7 @@
 #   run SLICE ACTIVE ALL TARGET MINIMUM      it has instances; ALL excludes those that are unloading
 #   lost SLICE                               no instance runs, and Aether will not start one
 #   overdue APPLICATION                      it has been in every plan for a while
-#   planned APPLICATION SECONDS              it has been in every plan for this long
-#   misreported SLICE                        an instance runs, but Aether lists it as starting
-#   same-code APPLICATION                    it is a temporary copy of a current version in the record
+#   other SLICE ACTIVE ALL                   the same as `run`, for a version that has no target, as during a release
 #   nodes COUNT                              this many core nodes are connected
 
 function want_slice(application, slice, instances, stage) {
@@ -27,14 +25,16 @@ function add_instances(slice, active_count, all_count, target_count, minimum_cou
     target[slice] = target_count
     minimum[slice] = minimum_count
 }
+function add_other(slice, active_count, all_count) {
+    other_active[slice] = active_count
+    other_all[slice] = all_count
+}
 
 $1 == "want" { want_slice($2, $3, $4, $5) }
 $1 == "have" { have_slice($2, $3) }
 $1 == "run" { add_instances($2, $3, $4, $5, $6) }
 $1 == "previous" { is_previous[$2] = 1 }
 $1 == "overdue" { is_overdue[$2] = 1 }
-$1 == "planned" { seconds[$2] = $3 }
-$1 == "misreported" { is_misreported[$2] = 1 }
-$1 == "same-code" { is_same_code[$2] = 1 }
+$1 == "other" { add_other($2, $3, $4) }
 $1 == "lost" { is_lost[$2] = 1 }
 $1 == "nodes" { nodes = $2 }

@@ -1,10 +1,3 @@
 # Print `SLICE INSTANCES` for the `want` facts of the application `id`, up to the stage `last`, or `all`.
-# Earlier stages leave one of the `nodes` connected core nodes to the last: see `StopThenStart.plan` in `strategies.py`.
 
-function select_slice(application, slice, instances, stage) {
-    if (application != id) return
-    if (last == "all") print slice, instances
-    else if (stage <= last) print slice, (nodes > 1 && nodes < instances ? nodes : instances) - 1
-}
-
-$1 == "want" { select_slice($2, $3, $4, $5) }
+$1 == "want" && $2 == id && (last == "all" || $5 <= last) { print $3, $4 }

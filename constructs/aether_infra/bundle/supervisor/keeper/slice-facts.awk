@@ -1,9 +1,9 @@
-# Print the `run`, `lost` and `misreported` facts for the JSON rows of the dynamic configuration, the slices and the events.
+# Print the `run`, `other` and `lost` facts for the JSON rows of the dynamic configuration, the slices and the events.
 #
 #   run SLICE ACTIVE ALL TARGET MINIMUM STATE   STATE is that of the instance on `node`, or NONE. MINIMUM is `-` unless
 #                                               `minimums` is set
 #   lost SLICE                                  all instances are listed as active, but each node reports that it lacks its own
-#   misreported SLICE                           an instance runs, but is listed as starting
+#   other SLICE ACTIVE ALL STATE                instead of `run`, for a version that has no target
 #
 # Aether 1.0.0-alpha lists wrong states, which are corrected as in `applications/instances.py`.
 
@@ -55,9 +55,12 @@ function print_facts(slice,    i, active, own_state) {
         active += (true_state(slice, i) == "ACTIVE" && !is_reported_inactive(slice, i))
         if (node_of[slice, i] == node) own_state = true_state(slice, i)
     }
+    if (minimums && has_stopped(slice)) {
+        print "other", field[slice, "artifact"], active + 0, all[slice] + 0, own_state
+        return
+    }
     print "run", field[slice, "artifact"], active + 0, all[slice] + 0, field[slice, "targetInstances"] + 0,
         (minimums ? field[slice, "minInstances"] + 0 : "-"), own_state
-    if (active > listed_active[slice]) print "misreported", field[slice, "artifact"]
     if (listed_active[slice] && listed_active[slice] == all[slice] && !active) print "lost", field[slice, "artifact"]
 }
 
@@ -77,5 +80,5 @@ $2 == "type" { event_type[events++] = $3 }
 $2 == "details" { detail[$1, $3] = $4 }
 END {
     find_latest_events()
-    for (slice in is_slice) if (!minimums || !has_stopped(slice)) print_facts(slice)
+    for (slice in is_slice) print_facts(slice)
 }

@@ -1,6 +1,6 @@
 # Remember earlier plans, to report applications that make no progress, and to repeat no action too soon.
 #
-# Reads: API_CONFIG FAST_INTERVAL KEY_COPIES KEY_STALLED RETRY_INTERVAL SUPERVISOR planned_since
+# Reads: API_CONFIG FAST_INTERVAL KEY_STALLED RETRY_INTERVAL SUPERVISOR planned_since
 # Sets: planned_since
 
 planned_since=''  # a line `APPLICATION TIME` for each application of the last plan
@@ -21,14 +21,6 @@ track_plan() { # plan
     report_stalled "$(printf '%s\n' "$(list_overdue)" "$1" | awk -f "$SUPERVISOR/keeper/stalled-applications.awk")"
     planned_since=$(printf '%s\n' "$planned_since" - "$1" |
         awk -v time="$(now)" -f "$SUPERVISOR/keeper/planned-since.awk")
-}
-# The time limit of a temporary copy must outlast the leader and other deployments, so the key `copies` has its start.
-recall_copy_ages() {
-    planned_since=$(echo "$planned_since" && override "$KEY_COPIES" | tr ';' '\n')
-}
-share_copy_ages() {
-    copy_ages=$(echo "$planned_since" | grep /age | tr '\n' ';')
-    [ -z "$copy_ages" ] || set_override "$KEY_COPIES" "$copy_ages"
 }
 forget_plans() {
     planned_since=''

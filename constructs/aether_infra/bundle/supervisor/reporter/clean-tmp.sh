@@ -4,8 +4,7 @@
 # /tmp/aether-*.jar.retired  has the time at which the JAR was found to belong to a version that has stopped. Its requests
 #                            may load classes for REQUEST_GRACE_SECONDS more
 #
-# Reads: API_BLUEPRINTS API_LOADED_SLICES COPY_DIGITS COPY_PATTERN COPY_PREFIX REQUEST_GRACE_SECONDS UNUSED_JAR_TIMEOUT
-#   jar
+# Reads: REQUEST_GRACE_SECONDS UNUSED_JAR_TIMEOUT jar
 # Sets: jar
 
 list_open_jars() {
@@ -19,13 +18,6 @@ is_library() { # JAR
 # Aether never closes one copy of each version (`RepositoryDependencyLoader`), so only emptying it frees its space.
 remove_jar() { # JAR
     is_library "$1" || { true >"$1" && rm -f "$1" "$1.retired"; }
-}
-# The JAR of a temporary copy ends with the copy's name: see `applications/renaming.py`.
-is_of_stopped_copy() { # JAR
-    copy_name=$(tail -c $((${#COPY_PREFIX} + COPY_DIGITS)) "$1" | grep -ax "$COPY_PATTERN") || return
-    response=$(get_all "$API_BLUEPRINTS" "$API_LOADED_SLICES") || return
-    response=$(printf %s "$response" | json_rows) || return
-    ! for name in 'blueprints * id' 'slices *'; do printf '%s\n' "$response" | select_rows "$name"; done | grep -qF "$copy_name"
 }
 # Java opens a file only once for all of its names, but a slice reads its resources by its own name.
 is_link_to_open_jar() { # JAR
@@ -61,8 +53,6 @@ remove_unused_jars() {
             remove_jar "$jar"
         elif ! is_link_to_open_jar "$jar"; then
             remove_closed_jar "$jar"
-        elif [ ! -e "$jar.retired" ] && is_of_stopped_copy "$jar"; then
-            touch "$jar.retired"
         fi
     done
 }

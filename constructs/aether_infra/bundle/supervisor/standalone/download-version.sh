@@ -76,7 +76,7 @@ upload_version() { # version
     done
 }
 prune_downloads() {
-    needed_jars=$(list_jar_names "$(cat "$WORKER"/*/wanted "$WORKER"/*/running "$WORKER"/*/copy "$WORKER"/*/served 2>/dev/null)")
+    needed_jars=$(list_jar_names "$(cat "$WORKER"/*/wanted "$WORKER"/*/running "$WORKER"/*/old "$WORKER"/*/served 2>/dev/null)")
     pruned_checksums=$(for jar in "$WORKER"/jars/*; do
         name=${jar##*/}
         if has_line "$needed_jars" "$name" || has_line "$needed_jars" "${name%.libraries}--"; then continue; fi

@@ -25,7 +25,7 @@ follow_applications() {
     for directory in $applications; do
         if [ -e "$directory/wanted" ]; then continue; fi
         has_changed=yes
-        if stop_file "$directory/running" && stop_file "$directory/copy"; then rm -r "$directory"; else is_following=no; fi
+        if stop_file "$directory/running" && stop_file "$directory/old"; then rm -r "$directory"; else is_following=no; fi
     done
     for directory in $applications; do
         if [ ! -e "$directory/wanted" ] || follow_application "$directory"; then continue; fi
@@ -142,5 +142,5 @@ follow_record() {
 }
 forget_process() {
     rm -f "$WORKER/generation" "$WORKER/lacks" "$WORKER/leaving" "$WORKER/drained"
-    rm -f "$WORKER"/*/running "$WORKER"/*/copy "$WORKER"/*/failed
+    rm -f "$WORKER"/*/running "$WORKER"/*/old "$WORKER"/*/failed
 }

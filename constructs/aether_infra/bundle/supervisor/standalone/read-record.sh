@@ -6,7 +6,7 @@
 #     wanted            a line `ID ARTIFACT STAGE SHA1` for each JAR of the application; missing once it is deleted
 #     kept              exists if the core nodes have lost the application, instead of deleting it
 #
-# Reads: API_CONFIG_OVERRIDES CORE_MAX HEALTH_PORT KEY_COPY KEY_DESIRED KEY_EPOCH KEY_STALLED REPAIRS REQUEST_TIMEOUT
+# Reads: API_CONFIG_OVERRIDES CORE_MAX HEALTH_PORT KEY_DESIRED KEY_EPOCH KEY_OVERLAP KEY_STALLED REQUEST_TIMEOUT
 #   SUPERVISOR TAB WORKER applications core_keys directory queried_host quorum_size record round_at voter_hosts
 # Sets: TAB WORKER applications core_keys directory queried_host record
 
@@ -103,11 +103,10 @@ update_record() {
     confirm_epoch
 }
 
-# Prints the lines of a copy of the wanted version, if it has one: see `applications/temporary_copy.py`. Fails if that is unknown.
-find_copy() { # directory
+# Prints the id of the version that may start beside its predecessor. Fails if that is unknown.
+find_overlap() { # directory
     has_core_key "$KEY_DESIRED" "$record" || return
-    { cat "$1/wanted" && print_core_key "$KEY_COPY.${1##*/}"; } |
-        awk -v repairs="$REPAIRS" -f "$SUPERVISOR/standalone/match-copy.awk"
+    print_core_key "$KEY_OVERLAP.${1##*/}" || true
 }
 # Prints `runs` or `fails` for what an application does on the core nodes, or nothing if that is unknown. It is also down
 # for a moment during an update and after a restart, but the leader then does not report it as stalled.

@@ -45,8 +45,10 @@ start_version() { # version
 }
 # The record has no stages for a blueprint with `resources.toml`, or from another tool. But Aether's Maven plugin lists
 # each slice after those that it calls.
+has_unordered_slices() { # version
+    [ "$(list_slices "$1" 0 | grep -c .)" -gt 1 ]
+}
 start_in_order() { # version
-    [ "$(list_slices "$1" 0 | grep -c .)" -gt 1 ] && stop_version "$1" || return
     started_slices=''
     for next_slice in $(list_slices "$1"); do
         started_slices=$(printf '%s\n' "$started_slices" "$next_slice" | grep .)
@@ -69,10 +71,11 @@ await_stop() { # slices
     done
     return 2
 }
-stop_version() { # version
+stop_version() { # version, the slices that keep running
     log "stopping ${1%% *}"
-    set -- "${1%% *}" "$(list_slices "$1")"
+    set -- "${1%% *}" "$(list_slices "$1" | grep -vxF "${2:--}")"
     delete_blueprint "$1"
+    [ -n "$2" ] || return 0
     await_stop "$2" && return
     # Aether's slice scaler can detach a slice from its blueprint.
     [ $? = 1 ] && send_slices "$@" && delete_blueprint "$1" && await_stop "$2"

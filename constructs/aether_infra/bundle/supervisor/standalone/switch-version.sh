@@ -2,7 +2,8 @@
 #
 # Each of these files in /tmp/worker/GROUP:NAME/ has a version:
 #
-#     running, copy   the version and its temporary copy, each from before its start until after its stop
+#     running         the version, from before its start until after its stop
+#     old             its predecessor, while both run
 #     served          the last one that has started. The worker returns to it if a new one fails
 #     failed          has failed in this process. Aether remembers a failed resource, so only a new process may help
 #     suspected       a new process has tried it first, and has not started any version since
@@ -18,7 +19,7 @@ runs_version() { # file
     [ -s "$1" ] && are_active "$(list_slices "$(cat "$1")")"
 }
 runs_any_version() { # directory
-    runs_version "$1/running" || runs_version "$1/copy"
+    runs_version "$1/running" || runs_version "$1/old"
 }
 has_lost_application() { # directory
     [ -e "$1/served" ] && [ -e "$1/wanted" ] && ! runs_any_version "$1"
@@ -26,13 +27,16 @@ has_lost_application() { # directory
 is_wanted() { # file with a version
     [ -e "$1" ] && [ "$(cat "$1")" = "$(cat "${1%/*}/wanted")" ]
 }
+# A slice that the other version has too keeps running.
 stop_file() { # file with a version
-    [ ! -e "$1" ] || { stop_version "$(cat "$1")" && rm -f "$1"; }
+    [ -e "$1" ] || return 0
+    if [ "${1##*/}" = old ]; then other_file=${1%/*}/running; else other_file=${1%/*}/old; fi
+    stop_version "$(cat "$1")" "$(list_slices "$(cat "$other_file" 2>/dev/null)")" && rm -f "$1"
 }
 start_file() { # file, version
     upload_version "$2" && stop_file "$1" && replace_file "$1" "$2" || return
     start_began_at=$(now)
-    if start_version "$2" || start_in_order "$2"; then return; fi
+    if start_version "$2" || { has_unordered_slices "$2" && stop_file "$1" && replace_file "$1" "$2" && start_in_order "$2"; }; then return; fi
     failure_cause=$(explain_failed_start "$start_began_at")
     failure_cause="does not start${failure_cause:+: $failure_cause}"
     log "${2%% *} does not start: see the lines above"
@@ -46,9 +50,9 @@ note_failure() { # directory; always fails
 }
 
 # Always fails, because the old version must stay until the worker has drained.
-do_without_copy() { # directory, reason
+stop_first() { # directory, reason
     if is_wanted "$1/failed"; then return 1; fi
-    log_once "the worker must leave the load balancer to update ${1##*/} without a temporary copy, because $2"
+    log_once "the worker must leave the load balancer to stop ${1##*/} before it updates it, because $2"
     needed_turn=switch
     return 1
 }
@@ -57,18 +61,20 @@ cover_switch() { # directory
     runs_version "$1/running" || return 0
     if has_no_traffic; then
         fails is_wanted "$1/failed"
-    elif ! copy_version=$(find_copy "$1"); then
+    elif ! overlap_id=$(find_overlap "$1"); then
         return 1
-    elif [ -z "$copy_version" ]; then
-        do_without_copy "$1" 'the core nodes have none'
+    elif [ "$overlap_id" != "$(head -n 1 "$1/wanted" | cut -d ' ' -f 1)" ] || reuses_coordinates "$1"; then
+        stop_first "$1" 'the two versions cannot run side by side'
     elif [ -e /tmp/health/heap ]; then
-        do_without_copy "$1" 'the heap is nearly full'
-    elif download_version "$copy_version"; then
-        start_file "$1/copy" "$copy_version" || note_failure "$1"
+        stop_first "$1" 'the heap is nearly full'
     else
-        # The core nodes do not save the JARs of a copy.
-        is_behind_for "$FOLLOW_SECONDS" && do_without_copy "$1" 'its JARs cannot be downloaded'
+        stop_file "$1/old" && mv "$1/running" "$1/old"
     fi
+}
+# The core nodes have checked this, but the worker may have skipped a version.
+reuses_coordinates() { # directory
+    [ "$overlap_id" = "$(head -n 1 "$1/running" | cut -d ' ' -f 1)" ] ||
+        cut -d ' ' -f 2,4 "$1/running" "$1/wanted" | sort -u | cut -d ' ' -f 1 | uniq -d | grep -q .
 }
 # A version can end Java, or break it for the old version too. The next process then starts with the old one.
 start_wanted() { # directory
@@ -108,11 +114,12 @@ replace_version() { # directory
     elif start_wanted "$1"; then
         finish_switch "$1"
     else
+        [ -e "$1/running" ] || [ ! -e "$1/old" ] || mv "$1/old" "$1/running"
         note_failure "$1" || recover_application "$1"
     fi
 }
 finish_switch() { # directory
     is_wanted "$1/served" || replace_file "$1/served" "$(cat "$1/wanted")" || return
     for mark in failed suspected excused; do set_flag "$1/$mark" false; done
-    stop_file "$1/copy"
+    stop_file "$1/old"
 }

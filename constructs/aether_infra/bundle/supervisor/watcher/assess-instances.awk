@@ -2,38 +2,24 @@
 #
 # Reads the JSON rows of the slices that the node has loaded, then the `run` facts.
 #
-#   RUNS_ALL     the node runs every active slice, or a temporary copy of it
+#   RUNS_ALL     the node runs every active slice, or another version of it
 #   IS_COMPLETE  no slice lacks an instance that the node could run
 #   LOADED       the number of slices that the node has loaded
 #   HAS_LOST     Aether lists an instance on the node as active that is not loaded, and so will never start it
 #   IS_NEEDED    the node has the only active instance of a slice
 #   INACTIVE     the slices whose instance on the node is lost, lags behind an active one, or is missing although every
-#                core node should have one. Also those of `needed_copy` that run only on other nodes
-#
-# `needed_copy` is the temporary copy on which a deployment relies. `is_locked` is set while any deployment runs.
+#                core node should have one.
 
 function yes_or_no(condition) {
     return condition ? "yes" : "no"
 }
-function add_slice(slice, active, target, state) {
-    if (!is_copy(slice)) assess_slice(slice, active, target, state)
-    else if (state == "ACTIVE" && is_loaded[slice]) has_copy[original_name(slice)] = 1
-    else if (active) miss_copy(slice)
-}
-function miss_copy(slice) {
-    if (index(slice, needed_copy ".") == 1) inactive = inactive " " slice
-    # An interrupted deployment can leave nothing but the copy.
-    if (!is_locked) misses_copy[original_name(slice)] = 1
-}
 function runs_all(    name) {
-    for (name in misses_copy) if (!has_original[name]) is_lacking[name] = 1
-    for (name in is_lacking) if (!has_copy[name]) return 0
+    for (name in is_lacking) if (!has_other[name]) return 0
     return 1
 }
 function assess_slice(slice, active, target, state) {
     if (state == "ACTIVE" && !is_loaded[slice]) state = "LOST"
     if (state == "ACTIVE") {
-        has_original[without_version(slice)] = 1
         if (active <= 1) is_needed = 1
         return
     }
@@ -48,5 +34,6 @@ $1 == "slices" {
     is_loaded[$3] = 1
     loaded++
 }
-$1 == "run" { add_slice($2, $3, $5, $7) }
+$1 == "other" && $5 == "ACTIVE" && is_loaded[$2] { has_other[without_version($2)] = 1 }
+$1 == "run" { assess_slice($2, $3, $5, $7) }
 END { print yes_or_no(runs_all()), yes_or_no(!is_incomplete), loaded + 0, yes_or_no(has_lost), yes_or_no(is_needed) inactive }

@@ -26,7 +26,7 @@ function is_drained() {
 
 # Whether the node can respond for every application. It needs routes and links only to forward.
 function has_applications() {
-    if (is("lacks-copy") || is("suspended")) return 0
+    if (is("suspended")) return 0
     return is("runs-all") || !(is("lost-routes") || is("lacks-link"))
 }
 # One at a time, and the first core node last: the others find each other through it. A node that has had its turn

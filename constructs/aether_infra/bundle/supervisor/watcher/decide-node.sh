@@ -73,7 +73,6 @@ add_application_facts() {
     fact complete "$is_complete"
     fact inactive "${inactive%% *}"
     fact_if lacked-slice has_lacked_slice
-    fact_if lacks-copy lacks_copy      # on which a deployment relies
     fact suspended "$is_suspended"     # Aether has stopped its slices for lack of a quorum
     fact lost-routes "$lost_routes"
 }

@@ -110,5 +110,5 @@ should_be_ready() {
 # A pod that fails its requests must leave at once.
 leaves_on_purpose() {
     [ "$state" = connected ] || return
-    [ -e /tmp/health/stuck ] || [ -n "$next_size" ] || lacks_copy
+    [ -e /tmp/health/stuck ] || [ -n "$next_size" ]
 }

@@ -11,14 +11,10 @@ observe_instances() {
     running=$(observe_slices) || return
     loaded=''
     if [ -n "$running" ]; then loaded=$(get 127.0.0.1 "$API_LOADED_SLICES") || return; fi
-    last_inactive=$inactive needed_copy=''
-    # See `applications/lock.py`. A second lock is that of a client which is about to back off.
-    if [ -n "$locks" ]; then needed_copy=$(echo "$locks" | cut -s -d ' ' -f 4 | grep . | head -n 1); fi
+    last_inactive=$inactive
     read -r runs_all is_complete loaded_count has_lost_instance is_needed inactive <<FIELDS
 $({ printf %s "$loaded" | json_rows; echo "$running" | sort; } |
-    awk -v core="$core" -v needed_copy="$needed_copy" -v is_locked="${locks:+1}" \
-        -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
-        -f "$SUPERVISOR/watcher/assess-instances.awk")
+    awk -v core="$core" -f "$SUPERVISOR/keeper/artifacts.awk" -f "$SUPERVISOR/watcher/assess-instances.awk")
 FIELDS
     if [ -n "$inactive" ]; then lacked_at=$observed_at; fi
     # A slice is reported in its second round, because more writes during a start cause more wrong states.
@@ -29,10 +25,6 @@ FIELDS
 # A missing instance is not in `inactive` from when the autoscaler lowers the count until the leader has raised it again.
 has_lacked_slice() {
     [ -n "$lacked_at" ] && [ $((observed_at - lacked_at)) -lt "$JOIN_TIMEOUT" ]
-}
-# The old version is about to stop, or has, and nothing on this node takes its requests.
-lacks_copy() {
-    case " $inactive" in *" $needed_copy."*) ;; *) return 1 ;; esac
 }
 
 # A core node joins once the keeper has had its turn, and the applications of its record have been restored.

@@ -1,0 +1,47 @@
+package repairs;
+
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
+import org.pragmatica.aether.http.HttpRouteRegistry$1httpRouteRegistry;
+import org.pragmatica.aether.http.HttpRouteRegistry.RouteInfo;
+import org.pragmatica.aether.slice.kvstore.AetherKey.NodeRoutesKey;
+import org.pragmatica.aether.slice.kvstore.AetherValue.NodeRoutesValue;
+import org.pragmatica.cluster.state.kvstore.KVCommand;
+import org.pragmatica.cluster.state.kvstore.KVStoreNotification.ValuePut;
+import org.pragmatica.cluster.state.kvstore.KVStoreNotification.ValueRemove;
+import org.pragmatica.consensus.NodeId;
+
+/** Keeps a node's other routes in the forwarding table when one of its slices stops. Aether removes all of them. */
+public final class RemoteRoutes {
+    private static final Map<NodeRoutesKey, NodeRoutesValue> PUBLISHED = new ConcurrentHashMap<>();
+
+    public static KVCommand.Put publish(ValuePut change) {
+        PUBLISHED.put((NodeRoutesKey) change.cause().key(), (NodeRoutesValue) change.cause().value());
+        return change.cause();
+    }
+
+    public static KVCommand.Remove unpublish(ValueRemove change) {
+        PUBLISHED.remove(change.cause().key());
+        return change.cause();
+    }
+
+    public static TreeMap<String, RouteInfo> removeNode(
+        HttpRouteRegistry$1httpRouteRegistry registry, TreeMap<String, RouteInfo> routes, NodeId node
+    ) {
+        TreeMap<String, RouteInfo> remaining = registry.removeNodeFromAllRoutes(routes, node);
+        routes.forEach((prefix, route) -> {
+            if (isPublished(node, route)) {
+                remaining.put(prefix, route);
+            }
+        });
+        return remaining;
+    }
+
+    private static boolean isPublished(NodeId node, RouteInfo route) {
+        return PUBLISHED.entrySet().stream()
+            .filter(slice -> slice.getKey().nodeId().equals(node))
+            .flatMap(slice -> slice.getValue().routes().stream())
+            .anyMatch(each -> each.httpMethod().equals(route.httpMethod()) && each.pathPrefix().equals(route.pathPrefix()));
+    }
+}
