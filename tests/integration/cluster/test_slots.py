@@ -1,6 +1,6 @@
 """Clusters of slots form, recover and update. The nodes are the strict fake of the current Aether, or real ones.
 
-`docs/previews.md` shows how to run these tests with a real JAR. `AETHER_SLOT_ROUNDS` repeats the scenario.
+`CONTRIBUTING.md` shows how to run these tests with a real JAR. `AETHER_SLOT_ROUNDS` repeats the scenario.
 """
 
 from __future__ import annotations
