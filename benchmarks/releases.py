@@ -1,10 +1,11 @@
-"""Counts the requests that fail during releases, and measures what those leave behind. See README.md."""
+"""Times releases, and counts the requests and events that they lose. See README.md."""
 
 from __future__ import annotations
 
 import argparse
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
 from itertools import count
 from pathlib import Path
 from statistics import median
@@ -15,7 +16,7 @@ from host_speed import print_host_speed
 from rig.cluster import Setup
 from rig.launch import Call, create_parser, launch, print_header, print_row
 from rig.release_steps import FIRST_STEP, STEPS
-from rig.releases_cluster import SETTINGS, Change
+from rig.releases_cluster import KILLS, SETTINGS, Change
 from rig.shop import build_release, version_of
 
 # isort: split
@@ -25,6 +26,10 @@ ROUND = ("update", "update", "rollback", "update", "broken update", "update")
 WARM_UP_CHANGES = len(ROUND)
 """The first releases also have one-time costs of about 20 MB, such as the classes that Aether loads."""
 MAX_FAILURES = 1 / 10_000
+MAX_TIME_RATIO = 0.75
+MARGIN_SECONDS = 3
+"""In a comparison, a cluster gets traffic for this long before and after each of its updates."""
+ERRORS = ("repeated requests", "lost events", "repeated events", "requests with two versions")
 COLUMNS = (
     "change",
     "seconds",
@@ -42,7 +47,7 @@ def parse_options() -> argparse.Namespace:
     add = parser.add_argument
     add("--core-nodes", type=int, default=3, help="default: %(default)s")
     add("--workers", type=int, default=1, help="default: %(default)s")
-    add("--changes", type=int, default=30, help=f"in turn: {', '.join(ROUND)} (default: %(default)s)")
+    add("--changes", type=int, default=24, help=f"in turn: {', '.join(ROUND)} (default: %(default)s)")
     add("--rate", type=float, default=30, help="requests per second (default: %(default)s)")
     add("--after-seconds", type=int, default=0, help="traffic after the changes (default: %(default)s)")
     add("--control", action="store_true", help="run without the repairs, and so without repacking")
@@ -51,11 +56,16 @@ def parse_options() -> argparse.Namespace:
         action="store_true",
         help=f"run the nodes and the CLI of {RELEASE}, from the Git history",
     )
-    add("--updates-only", action="store_true", help="leave out the rollbacks and the broken updates")
+    add("--kills", action="store_true", help="after the changes, kill the CLI and the leader during updates")
+    add(
+        "--pairs", type=int, help=f"instead of the changes, alternate so many updates with those of {RELEASE}"
+    )
     add("--build-only", action="store_true", help="only fill the cache of builds, below --logs")
     options = parser.parse_args()
     if options.changes < 2:
         parser.error("--changes must be at least 2")
+    if options.pairs is not None and (options.pairs < 1 or options.kills or options.released):
+        parser.error("--pairs must be at least 1, and excludes --kills and --released")
     return options
 
 
@@ -71,7 +81,7 @@ def plan_changes(kinds: Sequence[str], cache: Path) -> list[Change]:
             continue
         number = next(numbers)
         jars = build_release(number, cache, is_broken=kind == "broken update")
-        if kind == "update":
+        if kind != "broken update":
             current, previous = version_of(number), current
         changes.append(Change(kind, ["deploy", *map(str, jars)], current))
     return changes
@@ -106,18 +116,38 @@ def run_changes(call: Call, changes: Sequence[Change]) -> int:
         growth = [f"{node} {(size - warm[node]) / releases:.1f}" for node, size in last.items()]
         print(f"\nMB of heap for each of the last {releases} releases: {', '.join(growth)}")
     if updates:
-        print_medians(updates)
+        print_medians({"this run": updates})
     return surprises
 
 
-def print_medians(updates: Sequence[Mapping[str, float]]) -> None:
-    """Print the median seconds of each step. A step that an update has skipped counts as 0."""
+def run_kills(call: Call, changes: Sequence[Change]) -> int:
+    """Print a row for each interrupted update, once one version is left. Return the number of unexpected outcomes."""
+    print_header("change", "seconds until healthy", "outcome", "failed requests")
+    surprises = 0
+    for change in changes:
+        before, started_at = call("count_so_far"), time.monotonic()
+        _, surprise = call("change", **asdict(change))
+        surprises += bool(surprise)
+        seconds = round(time.monotonic() - started_at)
+        added = {name: total - before[name] for name, total in call("count_so_far").items()}
+        kept = "the new version stays" if call("settle") == change.version else "the old version stays"
+        print_row(change.kind, seconds, surprise or kept, describe_failures(added))
+    return surprises
+
+
+def print_medians(runs: Mapping[str, Sequence[Mapping[str, float]]]) -> None:
+    """Print the median seconds of each step in each run. A step that an update has skipped counts as 0."""
     print()
-    print_header("step", f"median seconds of {len(updates)} updates")
+    print_header("median seconds of an update", *runs)
     for step in (FIRST_STEP, *STEPS):
-        print_row(step, f"{median(update.get(step, 0) for update in updates):.1f}")
-    print_row("the whole command", f"{median(sum(update.values()) for update in updates):.1f}")
+        print_row(step, *(f"{median(each.get(step, 0) for each in run):.1f}" for run in runs.values()))
+    print_row("the whole command", *(f"{median_seconds(run):.1f}" for run in runs.values()))
     print()
+
+
+def median_seconds(updates: Sequence[Mapping[str, float]]) -> float:
+    """Those of the whole command."""
+    return median(sum(each.values()) for each in updates)
 
 
 def describe_failures(totals: Mapping[str, Any]) -> str:
@@ -125,35 +155,98 @@ def describe_failures(totals: Mapping[str, Any]) -> str:
     return f"{totals['failed']} of {totals['requests']:,}"
 
 
-def main() -> None:
-    """Print the measurements. The exit code is 1 if the releases miss the aim."""
-    options = parse_options()
-    turns = ["update"] if options.updates_only else ROUND
-    kinds = [turns[number % len(turns)] for number in range(options.changes)]
-    first, *changes = plan_changes(["update", *kinds], options.logs.resolve() / "shop")
-    if options.build_only:
-        return
-    print_host_speed()
+def create_setup(options: argparse.Namespace, *, is_released: bool) -> Setup:
+    """The nodes of a cluster."""
     cluster = {
         "settings": SETTINGS,
         "core_nodes": options.core_nodes,
         "garbage_collector": "g1",
         "repairs": not options.control,
     }
-    setup = Setup("ours", options.vcpus, has_workers=True, cluster=cluster, is_released=options.released)
-    with launch("releases_cluster", options, setup) as call:
-        call("begin", first=asdict(first), workers=options.workers, rate=options.rate)
-        surprises = run_changes(call, changes)
-        time.sleep(options.after_seconds)
-        totals = call("finish")
-    print(f"Failed requests: {describe_failures(totals)}. Requests that ran twice: {totals['repeated']}")
-    print(f"Restarts: {totals['restarts']}. Unexpected outcomes: {surprises}")
+    return Setup("ours", options.vcpus, has_workers=True, cluster=cluster, is_released=is_released)
+
+
+def finish(call: Call) -> bool:
+    """Print what the database shows. Return whether every request and event is correct."""
+    totals = call("finish")
+    print(f"Failed requests: {describe_failures(totals)}. Restarts: {totals['restarts']}")
+    print(f"In the database: {', '.join(f'{totals[name]} {name}' for name in ERRORS)}")
     print(f"Different writes with one id, as logged by the core nodes: {totals['collisions']}")
     print(f"Database connections: {totals['connections']}")
-    if totals["failed"] > MAX_FAILURES * totals["requests"] or totals["restarts"] or surprises:
-        raise SystemExit(
-            "The aim is at most 1 failed request in 10,000, no restart and no unexpected outcome."
-        )
+    return not any(totals[name] for name in ERRORS)
+
+
+def is_reliable(totals: Mapping[str, int]) -> bool:
+    """Whether few enough requests have failed, and no node has restarted."""
+    return totals["failed"] <= MAX_FAILURES * totals["requests"] and not totals["restarts"]
+
+
+def measure(options: argparse.Namespace, first: Change, changes: Sequence[Change]) -> bool:
+    """Run the changes on one cluster. Return whether they meet the aim, which permits failed requests after a kill."""
+    with launch("releases_cluster", options, create_setup(options, is_released=options.released)) as call:
+        call("begin", first=asdict(first), workers=options.workers, rate=options.rate)
+        surprises = run_changes(call, [each for each in changes if each.kind not in KILLS])
+        time.sleep(options.after_seconds)
+        call("settle")
+        totals = call("count_so_far")
+        if options.kills:
+            surprises += run_kills(call, [each for each in changes if each.kind in KILLS])
+        return finish(call) and is_reliable(totals) and not surprises
+
+
+def compare(options: argparse.Namespace, first: Change, changes: Sequence[Change]) -> bool:
+    """Run each update on two clusters in turn, while the other one is idle. Return whether ours meets the aim."""
+    ours = "this checkout"
+    runs: dict[str, list[dict[str, float]]] = {RELEASE: [], ours: []}
+    with ExitStack() as clusters:
+        calls = {
+            name: clusters.enter_context(
+                launch("releases_cluster", options, create_setup(options, is_released=name == RELEASE))
+            )
+            for name in runs
+        }
+        for call in calls.values():
+            call("begin", first=asdict(first), workers=options.workers, rate=options.rate)
+            call("stop_traffic")
+        print_header("update", *(f"{name}, seconds" for name in runs))
+        for number, change in enumerate(changes, 1):
+            for name, call in calls.items():
+                runs[name].append(time_update(call, change, options.rate))
+            print_row(number, *(f"{sum(run[-1].values()):.1f}" for run in runs.values()))
+        print_medians(runs)
+        ratio = median_seconds(runs[ours]) / median_seconds(runs[RELEASE])
+        print(f"An update takes {ratio:.2f} of the time of {RELEASE}\n\n{RELEASE}:")
+        finish(calls[RELEASE])
+        print(f"\n{ours}:")
+        return finish(calls[ours]) and is_reliable(calls[ours]("count_so_far")) and ratio <= MAX_TIME_RATIO
+
+
+def time_update(call: Call, change: Change, rate: float) -> dict[str, float]:
+    """Return the seconds of each step of an update under traffic."""
+    call("start_traffic", rate=rate)
+    time.sleep(MARGIN_SECONDS)
+    seconds, surprise = call("change", **asdict(change))
+    if surprise:
+        raise SystemExit(f"The update has failed: {surprise}")
+    time.sleep(MARGIN_SECONDS)
+    call("stop_traffic")
+    return seconds
+
+
+def main() -> None:
+    """Print the measurements. The exit code is 1 if the releases miss the aim."""
+    options = parse_options()
+    if options.pairs:
+        kinds = ["update"] * options.pairs
+    else:
+        kinds = [ROUND[number % len(ROUND)] for number in range(options.changes)]
+        kinds += KILLS if options.kills else []
+    first, *changes = plan_changes(["update", *kinds], options.logs.resolve() / "shop")
+    if options.build_only:
+        return
+    print_host_speed()
+    if not (compare if options.pairs else measure)(options, first, changes):
+        raise SystemExit("The releases miss the aim: see benchmarks/README.md")
 
 
 if __name__ == "__main__":

@@ -5,9 +5,10 @@ from __future__ import annotations
 import os
 import re
 import subprocess
+import threading
 import time
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from attrs import frozen
@@ -18,11 +19,10 @@ FIRST_STEP = "start the CLI, and check the JARs"
 STEPS = {
     "upload the JARs": "Uploading ",
     "run the migrations": "Running the migrations",
-    "start the copy": "A temporary copy ",
-    "stop the old version": r"Stopping (?!\S+:copy-)",
+    "start and stop the copy (0.14.0)": r"A temporary copy |Stopping \S+:copy-",
     "start the new version": "Starting (?!copy-)",
     "save the record": "Saving generation ",
-    "stop the copy": r"Stopping \S+:copy-",
+    "stop the old version": "Stopping ",
     "wait for the workers": r"Waiting for \d+ worker",
 }
 """The line with which each step begins. It lasts until the next one begins."""
@@ -39,23 +39,29 @@ class Outcome:
     """The duration of each step."""
 
 
-def run_timed(node: Node, command: Sequence[str | Path]) -> Outcome:
-    """Run a command of the CLI against a node."""
+def run_timed(
+    node: Node, command: Sequence[str | Path], on_line: Callable[[str, subprocess.Popen[str]], None]
+) -> Outcome:
+    """Run a command of the CLI against a node. `on_line` gets each line of its output, and its process."""
     step, since = FIRST_STEP, time.monotonic()
     seconds: dict[str, float] = defaultdict(float)
     lines = []
     with subprocess.Popen(
-        ["timeout", str(TIMEOUT_SECONDS), *command, "--url", url_of(node)],
+        [*command, "--url", url_of(node)],
         env=os.environ | {"AETHER_API_KEY": OPERATOR_KEY},
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
     ) as process:
+        deadline = threading.Timer(TIMEOUT_SECONDS, process.kill)
+        deadline.start()
         for line in process.stdout:
             log(line.rstrip())
             lines.append(line)
             now = time.monotonic()
             seconds[step] += now - since
             step, since = next((name for name, start in STEPS.items() if re.match(start, line)), step), now
+            on_line(line, process)
+        deadline.cancel()
     seconds[step] += time.monotonic() - since
     return Outcome(process.returncode, "".join(lines), dict(seconds))

@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
+import os
+import re
 import shutil
+import signal
+import subprocess
 import sys
 import threading
 import time
 from collections import Counter
 from contextlib import ExitStack, suppress
+from functools import partial
 from itertools import count
 from typing import Any
 
 from attrs import frozen
 from faults import find_root
-from local_cluster import WORK, Node, log, main
+from local_cluster import API, WORK, Node, log, main
 from production_cluster import COLLISION
 from providers import ADDRESSES, Database
+from real_cluster import try_cli
 
 from rig import ROOT
 from rig.balancer import Balancer
@@ -30,23 +36,34 @@ SETTINGS = {
         "username": "shop",
         "password": "shop",
         "pool_config": {"max_connections": 4},
-    }
+    },
+    "messaging": {"orders": {"topic_name": "orders"}},
 }
+LAST_STAGE = r"Starting (?!copy-)\S*shop-orders"
+KILLS = {
+    "CLI killed during the start": LAST_STAGE,
+    "CLI killed while it saves": "Saving generation ",
+    "leader killed during the start": LAST_STAGE,
+    "leader killed while the CLI saves": "Saving generation ",
+}
+"""The interrupted updates, each with the line of the CLI after which the process is killed."""
+KILL_DELAY_SECONDS = 0.3
+"""The CLI prints a line before it sends the request."""
 
 
 @frozen
 class Change:
-    """An `update`, a `broken update` or a `rollback`."""
+    """An `update`, a `broken update`, a `rollback`, or one of `KILLS`."""
 
     kind: str
     arguments: list[str]
     """Those of `aether-infra app`."""
     version: str
-    """What must serve afterwards."""
+    """What must serve afterwards, unless the command is interrupted."""
 
 
 class ReleasesCluster(BenchmarkCluster):
-    """Each request has a number of its own, so the database shows one that has run twice."""
+    """Each request has a number of its own, so the database shows what has become of it and of its event."""
 
     def deploy(self) -> None:
         """Start the database instead. It allows plain connections, because the driver of the control has no TLS."""
@@ -54,8 +71,10 @@ class ReleasesCluster(BenchmarkCluster):
         rules = self.database.directory / "primary/pg_hba.conf"
         rules.write_text(rules.read_text("utf-8").replace("hostssl", "host"), "utf-8")
         self.database.query("ALTER USER shop PASSWORD 'shop'; SELECT pg_reload_conf()")
-        self.paths = map("/orders/{}".format, count())
+        self.paths = map("/orders/probe-{}".format, count())
+        self.traffic_paths = map("/orders/{}".format, count())
         self.requests: list[Request] = []
+        """The position of a request is its number."""
         self.traffic = ExitStack()
         self.tmp_bytes = 0
 
@@ -72,7 +91,16 @@ class ReleasesCluster(BenchmarkCluster):
         )
         self.balancer = Balancer(self.nodes + self.workers, self.health_check)
         self.balancer.follow()
-        self.traffic.enter_context(open_loop(self.paths, rate, self.requests))
+        self.start_traffic(rate)
+
+    def start_traffic(self, rate: float) -> None:
+        """Send requests from now on."""
+        self.traffic.enter_context(open_loop(self.traffic_paths, rate, self.requests))
+
+    def stop_traffic(self) -> None:
+        """Wait for the last responses."""
+        self.traffic.close()
+        self.wait_for("the last responses", lambda: all(each.status is not None for each in self.requests))
 
     def _watch_nodes(self) -> None:
         """Record each change of a node's Java process, including its absence, and the largest use of `/tmp`."""
@@ -86,20 +114,66 @@ class ReleasesCluster(BenchmarkCluster):
                         self.tmp_bytes = max(self.tmp_bytes, shutil.disk_usage(root / "tmp").used)
             time.sleep(2)
 
+    @property
+    def _program(self) -> list[str]:
+        module = "aether_infra.cli" if self.setup.cluster["repairs"] else "rig.unlimited_cli"
+        checkout = self.options.logs if self.setup.is_released else ROOT
+        return ["env", f"PYTHONPATH={ROOT}/benchmarks:{checkout}/constructs", sys.executable, "-m", module]
+
     def change(self, kind: str, arguments: list[str], version: str) -> tuple[dict[str, float], str]:
         """Run a `Change`. Return the seconds of each step, and what was unexpected."""
         log(f"{kind} at {time.strftime('%X')}")
-        module = "aether_infra.cli" if self.setup.cluster["repairs"] else "rig.unlimited_cli"
-        checkout = self.options.logs if self.setup.is_released else ROOT
-        program = ["env", f"PYTHONPATH={ROOT}/benchmarks:{checkout}/constructs", sys.executable, "-m", module]
-        done = run_timed(self.nodes[0], [*program, "app", *arguments])
+        self.has_killed = False
+        done = run_timed(self.nodes[0], [*self._program, "app", *arguments], partial(self._kill_if_due, kind))
         seconds = done.seconds
+        if kind in KILLS:
+            settled = self.settle()
+            if not self.has_killed:
+                return seconds, "nothing was killed"
+            return (
+                seconds,
+                f"{settled} serves after a success" if not done.exit_code and settled != version else "",
+            )
         if done.exit_code != int(kind == "broken update"):
             return seconds, f"exit code {done.exit_code}"
         if done.exit_code and "This release is broken" not in done.output:
             return seconds, "failed for another reason"
         others = [node.id for node in self.processes if self._read_version(node) != version]
+        if done.exit_code:
+            self.settle()
         return seconds, f"{version} does not serve on {', '.join(others)}" if others else ""
+
+    def _kill_if_due(self, kind: str, line: str, cli: subprocess.Popen[str]) -> None:
+        if kind not in KILLS or self.has_killed or not re.match(KILLS[kind], line):
+            return
+        self.has_killed = True
+        time.sleep(KILL_DELAY_SECONDS)
+        if kind.startswith("CLI"):
+            cli.kill()
+        else:
+            leader = self.nodes[0].leader()
+            os.kill(next(node for node in self.nodes if node.id == leader).java(), signal.SIGKILL)
+
+    def settle(self) -> str:
+        """Wait until all nodes have exactly one version and `status` is healthy. Return that version."""
+
+        def has_settled() -> bool:
+            versions = {*map(self._read_version, self.processes)}
+            if len(versions) > 1 or None in versions:
+                return False
+            slices = {
+                f"com.example:shop-{name}:{version}" for name in ("orders", "store") for version in versions
+            }
+            if any(self._list_slices(node) != slices for node in self.processes):
+                return False
+            return try_cli(self.nodes[0], "status", program=self._program).returncode == 0
+
+        self.wait_for("one version runs, and status is healthy", has_settled)
+        return self._read_version(self.nodes[0])
+
+    def _list_slices(self, node: Node) -> set[str]:
+        """Those that the node has loaded."""
+        return {*(node.get(f"{API}/node/slices")[1] or {}).get("slices", ())}
 
     def _read_version(self, node: Node) -> str | None:
         _, content = node.get(next(self.paths), port=node.application_port)
@@ -123,8 +197,7 @@ class ReleasesCluster(BenchmarkCluster):
 
     def finish(self) -> dict[str, int]:
         """Stop the traffic, and return the totals with those of the database."""
-        self.traffic.close()
-        self.wait_for("the last responses", lambda: all(each.status is not None for each in self.requests))
+        self.stop_traffic()
         offset = time.time() - time.monotonic()
         failures = Counter(
             f"{time.strftime('%X', time.localtime(each.sent_at + offset))}: {each.status}"
@@ -133,10 +206,24 @@ class ReleasesCluster(BenchmarkCluster):
         )
         log(f"failed requests by time and status: {dict(failures)}")
         connections = self.database.query("SELECT count(*) FROM pg_stat_activity WHERE usename = 'shop'")
-        repeated = self.database.query("SELECT count(*) - count(DISTINCT number) FROM orders", "shop")
         collisions = sum(node.log.read_text("utf-8", "replace").count(COLLISION) for node in self.nodes)
-        totals = {"connections": int(connections), "repeated": int(repeated), "collisions": collisions}
-        return self.count_so_far() | totals
+        totals = {"connections": int(connections), "collisions": collisions}
+        return self.count_so_far() | totals | self._check_rows()
+
+    def _check_rows(self) -> dict[str, int]:
+        confirmed = {str(number) for number, each in enumerate(self.requests) if not each.has_failed}
+        orders = self.database.query("SELECT number FROM orders", "shop").split()
+        events = self.database.query("SELECT number FROM events", "shop").split()
+        mixed = (
+            "SELECT number FROM orders WHERE sender <> receiver "
+            "UNION SELECT number FROM events WHERE sender <> receiver"
+        )
+        return {
+            "repeated requests": len(orders) - len({*orders}),
+            "lost events": len(confirmed - {*events}),
+            "repeated events": len(events) - len({*events}),
+            "requests with two versions": len(self.database.query(mixed, "shop").split()),
+        }
 
 
 if __name__ == "__main__":
