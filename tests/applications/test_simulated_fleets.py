@@ -54,7 +54,7 @@ def test_a_scale_in_and_a_start_during_a_release_cause_no_warning(scenario, simu
     fleet.await_settled(20)
 
 
-def test_workers_take_turns_without_a_copy_and_the_command_waits(scenario, capsys):
+def test_workers_take_turns_to_stop_first_and_the_command_waits(scenario, capsys):
     fleet = Fleet(scenario, 3)
     for worker in fleet.workers:
         worker.downloads.clear()
@@ -65,7 +65,7 @@ def test_workers_take_turns_without_a_copy_and_the_command_waits(scenario, capsy
     assert not any("behind" in report for each in fleet.workers for report in each.core_writes)
 
 
-def test_without_a_copy_a_worker_returns_to_the_old_version(scenario, simulation):
+def test_after_a_stop_a_worker_returns_to_the_old_version(scenario, simulation):
     fleet = Fleet(scenario, 1)
     [worker] = fleet.workers
     worker.broken = {*NEW}

@@ -91,7 +91,7 @@ def test_a_version_that_fails_only_on_the_worker_leaves_it_serving_and_behind(sc
     assert not worker.has_left
 
 
-@pytest.mark.parametrize("stop_first", [False, True], ids=["with a copy", "without"])
+@pytest.mark.parametrize("stop_first", [False, True], ids=["side by side", "stop first"])
 def test_a_failure_on_the_worker_ends_the_wait_and_is_quoted(scenario, worker, capsys, stop_first):
     worker.broken = {*NEW}
     worker.error = 'Failed\nCaused by: no user "shop"; $(id) \u009b2J'
@@ -143,7 +143,7 @@ def test_lost_disks_delete_nothing_even_after_the_next_deployments(scenario, sim
     simulation.sleep(5)
     assert scenario.run(deploy(f"{OTHER}:3.0.0", build(OTHER, "3.0.0", 1))) == "done"
     worker.is_cut_off = False
-    simulation.sleep(70 if is_cut_off else 10)  # A first deployment has no copy, so the worker drains.
+    simulation.sleep(70 if is_cut_off else 10)  # A first deployment allows no overlap, so it drains.
     assert worker.artifacts == {f"{OTHER}-0:3.0.0", *scenario.current}
     assert scenario.run(lambda each: each.delete(OTHER)) == "done"
     assert worker.artifacts == {*scenario.current}
@@ -211,19 +211,3 @@ def test_slices_that_call_each_other_start_although_the_record_has_no_stages(sce
     simulation.sleep(14)
     assert worker.has("serving")
     assert worker.artifacts == {OTHER_SLICE, *scenario.current}
-
-
-def test_a_copy_whose_jars_are_gone_is_skipped_in_the_end(scenario, simulation, worker):
-    worker.is_cut_off = True
-    assert scenario.run(UPDATE) == "done"
-    scenario.cluster.jars = dict(simulation.saved_jars)
-    worker.is_cut_off = False
-    simulation.sleep(10)
-    worker.is_cut_off = True
-    simulation.sleep(70)
-    assert worker.artifacts == {OTHER_SLICE, *scenario.current}, (
-        "a failed read does not mean that there is no copy"
-    )
-    worker.is_cut_off = False
-    simulation.sleep(110)
-    assert worker.artifacts == {OTHER_SLICE, *NEW}

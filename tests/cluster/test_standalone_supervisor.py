@@ -58,27 +58,6 @@ def test_the_leader_removes_the_report_of_a_vanished_worker(shell, between, remo
 
 
 @pytest.mark.parametrize(
-    ("node", "is_kept"),
-    [
-        ("""echo '{"blueprints":[{"id":"infra.aether:copy-0a1b2c:1"}]}{"slices":[]}'""", True),
-        ("""echo '{"blueprints":[]}{"slices":["copy-0a1b2c.g:a:1"]}'""", True),
-        ("false", True),
-        ("""echo '{"blueprints":[]}{"slices":["copy-ffffff.g:a:1"]}'""", False),
-    ],
-    ids=["starts", "runs", "unknown", "stopped"],
-)
-def test_the_open_jar_of_a_copy_is_emptied_once_the_copy_has_stopped(shell, node, is_kept):
-    commands = f"""
-        get_all() {{ {node}; }}
-        printf 'META-INF/slice/ copy-0a1b2c' >"$TMP/aether-1.jar"
-        exec 5<"$TMP/aether-1.jar"
-        remove_unused_jars; REQUEST_GRACE_SECONDS=-1 cleaned_at=0; remove_unused_jars
-        cat <&5
-    """
-    assert bool(shell(commands)) == is_kept
-
-
-@pytest.mark.parametrize(
     ("fault", "states"),
     [
         (":", "serves serves serves serves serves"),
@@ -164,23 +143,29 @@ def test_only_a_new_worker_follows_a_record_that_may_still_be_undone(worker, rec
 
 UPDATE = """
     cd "$WORKER/g:app"
-    echo new >wanted; echo old | tee running >served; create worker/generation
+    echo new g:web:2 0 b >wanted; echo old g:web:1 0 a | tee running >served; create worker/generation
+    REPAIRS=on record=2 keys='"aether-infra.desired":"2"'
+    get() { echo "{$keys${overlap-,\\"aether-infra.overlap.g:app\\":\\"new\\"}}"; }
     runs_version() { [ -s "$1" ]; }
-    start_version() { echo "+$1"; case $broken in *"$1"*) false ;; esac; }
-    start_in_order() { false; }
-    stop_version() { echo "-$1"; }
-    find_copy() { echo copy; }
+    start_version() { echo "+${1%% *}"; case $broken in *"${1%% *}"*) false ;; esac; }
+    stop_version() { echo "-${1%% *}"; }
     download_version() { :; }
     read_own_slices() { :; }
     query_application() { echo runs; }
 """
 UPDATES = {
-    "with a copy": (":", "+copy -old +new -copy"),
+    "side by side": (":", "+new -old"),
+    "the new version fails": ("broken=new", "+new -new"),
     "the heap is nearly full": ("create health/heap", "switch"),
-    "there is no copy": ("find_copy() { :; }", "switch"),
-    "it has failed without a copy": ("find_copy() { :; }; cp wanted failed", ""),
-    "the copy fails": ("broken=copy", "+copy -copy"),
-    "the copy keeps serving": ("broken=new", "+copy -old +new -new"),
+    "the core nodes have stopped first": ("overlap=", "switch"),
+    "the worker lacks the repairs": ("REPAIRS=off", "switch"),
+    "it runs another build of a slice": ("echo old g:web:2 0 a >running", "switch"),
+    "it runs another build of the blueprint": ("echo new g:web:1 0 a >running", "switch"),
+    "only the blueprint changes": ("overlap=; echo old g:web:2 0 b >running", "+new -old"),
+    "the core node lacks the record": ("record=3", ""),
+    "it has failed after a stop": ("overlap=; cp wanted failed", ""),
+    "an interrupted start": ("cp wanted beside", "-new +new -old"),
+    "an interrupted start, and a drain": ("cp wanted beside; create worker/drained", "-new -old +new"),
     "drained": ("create worker/drained", "-old +new"),
     "the old version returns": ("create worker/drained; broken=new", "-old +new -new +old"),
     "nothing serves": ("create worker/drained; broken=new,old", "-old +new -new +old -old lacks"),
@@ -197,7 +182,25 @@ UPDATES = {
 @pytest.mark.parametrize(("change", "steps"), UPDATES.values(), ids=UPDATES)
 def test_what_a_worker_starts_and_stops_in_an_update(worker, change, steps):
     outcome = "echo $needed_turn; ls .. | grep -e lacks -e leaving"
-    assert worker(f'{UPDATE}{change}; replace_version "$PWD"; {outcome}') == steps
+    assert worker(f'{UPDATE}{change}; query_next_core_node; replace_version "$PWD"; {outcome}') == steps
+
+
+@pytest.mark.parametrize(
+    ("keys", "expected"),
+    [
+        ({}, "2"),
+        ({"lock.x": "hold 1 30"}, "g:web:2" + " 0.2" * 10),
+        ({"lock.x": "hold 1 30"} | {f"worker.a{each}": "- serving 1;;;" for each in range(3)}, "2"),
+    ],
+    ids=["idle", "a deployment", "a later wave"],
+)
+def test_only_the_first_workers_watch_a_deployment_and_download_ahead(worker, keys, expected):
+    record = "2;current g:app:2 g:web:2 3 0 a1 g:web:2;current g:app:2 g:other:2 3 0 - g:other:2"
+    overrides = {f"aether-infra.{key}": each for key, each in (keys | {"desired": record}).items()}
+    commands = f"""get() {{ echo '{json.dumps(overrides)}'; }}
+        pause() {{ echo "$1"; }}; download_jar() {{ echo "$1"; }}
+        create joined-once; record=1; query_next_core_node; await_follower_round"""
+    assert worker(commands) == expected
 
 
 @pytest.mark.parametrize(("content", "saved"), [("b", "0 b"), ("of another build", "1")])

@@ -16,7 +16,7 @@ WORKER = """
     mkdir -p "$WORKER/g:app" "$TMP/health"; cd "$WORKER/g:app"
     echo 'g:app:2 g:web:2 0 a1' >wanted; touch "$TMP/health/serving"; record='7;'
     log() { :; }; upload_version() { :; }; download_version() { :; }; stop_version() { :; }; read_own_slices() { :; }
-    start_version() { false; }; start_in_order() { false; }; query_application() { echo runs; }
+    start_version() { false; }; query_application() { echo runs; }
     get() { cat "$TMP/events"; }
     cat >"$TMP/events"
 """
@@ -99,7 +99,7 @@ FAILURES = {
         "",
     ),
     "another application awaits its turn": (
-        f'{FAILED}; {ADD_OTHER}; cover_switch() {{ [ "${{1##*:}}" = app ] || do_without_copy "$1"; }}; try_to_follow',
+        f'{FAILED}; {ADD_OTHER}; start_function=start_alone; choose_start() {{ [ ${{1##*:}} = app ]; }}; try_to_follow',
         None,
         "",
     ),

@@ -15,7 +15,9 @@ from aether_infra.progress import report
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.membership import read_membership
 
-POLL_SECONDS: Final = 0.5
+POLL_SECONDS: Final = 0.2
+OBSTACLE_SECONDS: Final = 1
+"""The time between two searches for an obstacle, which take several requests."""
 READ_SECONDS: Final = 10
 
 
@@ -47,7 +49,7 @@ def _wait(api: ManagementApi, deadline: float, follow_seconds: float, known: Ite
     waiting = _select_waiting({*known, *state.workers} - failed, state, generation)
     if waiting:
         report(f"Waiting for {count(len(waiting), 'worker')}")
-    hindered_at = time.monotonic()
+    hindered_at = searched_at = time.monotonic()
     obstacle = ""
     while waiting - _select_failing(state, generation):
         if time.monotonic() >= min(deadline, hindered_at + follow_seconds):
@@ -55,7 +57,9 @@ def _wait(api: ManagementApi, deadline: float, follow_seconds: float, known: Ite
         time.sleep(POLL_SECONDS)
         state = SharedState.read(api.within(READ_SECONDS))
         waiting = _select_waiting(waiting, state, generation)
-        obstacle = _find_obstacle(api.within(READ_SECONDS), state) if waiting else ""
+        if waiting and time.monotonic() - searched_at >= OBSTACLE_SECONDS:
+            obstacle = _find_obstacle(api.within(READ_SECONDS), state)
+            searched_at = time.monotonic()
         if obstacle:
             hindered_at = time.monotonic()
     behind = {name for name, each in state.workers.items() if "behind" in each.problems}

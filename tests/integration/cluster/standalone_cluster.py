@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import shutil
 import signal
 import time
@@ -15,7 +14,6 @@ from local_cluster import API, FOREVER, SIGTERM_STATUS, WORK, Cluster, Node, con
 from probe_slice import DEMO, DEMO_JAR, SLICES, change_version, compile_demo, write_jar
 from real_cluster import try_cli
 
-from aether_infra.cluster.protocol import COPY_ID_PREFIX, Key
 from aether_infra.cluster.worker_report import WorkerReport, parse_worker_reports
 
 
@@ -59,7 +57,7 @@ class StandaloneCluster(Cluster):
             assert worker.get(f"{API}/node/slices")[1] == {"slices": [f"com.example:demo-hello:{version}"]}
         return done.stderr
 
-    def release_without_copy(self, version: str) -> None:
+    def release_with_stop(self, version: str) -> None:
         """Each worker must leave the load balancer in turn. The core nodes have downtime, so they get no load."""
         self.clients.nodes = self.workers
         time.sleep(1)
@@ -98,32 +96,6 @@ class StandaloneCluster(Cluster):
         filler.unlink()
         record = self.small_disk / "applications/desired"
         self.wait_for("the node has saved it", lambda: f"demo:{version}" in record.read_text("utf-8"))
-
-    def hand_over_copy(self) -> None:
-        """Kill the leader while a copy has a minute left. The next one must stop it, and not start its time again."""
-        rollback = try_cli(self.nodes[0], "app", "rollback", "demo", "--timeout", "300")
-        assert "The copy stays" in rollback.stderr
-        leader = next(node for node in self.nodes if node.id == self.nodes[0].leader())
-        others = [node for node in self.nodes if node is not leader]
-        copy = re.search(r"Starting copy-(\w+)", rollback.stderr)[1]
-
-        def read_ages() -> str:
-            return (others[0].get(f"{API}/config/overrides")[1] or {}).get(Key.COPIES.full_name, "")
-
-        self.wait_for("the leader shares the copy's age", lambda: copy in read_ages())
-        name, since = read_ages().rstrip(";").split()
-        earlier = f"{name} {int(since) - 540};"
-        others[0].get(f"{API}/config", change={"key": Key.COPIES.full_name, "value": earlier})
-        for node in self.nodes:
-            node.may_restart = True
-        self.kill_containers({leader: 5})
-        deletion = f"delete {COPY_ID_PREFIX}{copy}"
-        assert deletion not in leader.log.read_text("utf-8")
-        self.wait_for(
-            "the copy stops", lambda: any(deletion in each.log.read_text("utf-8") for each in self.nodes)
-        )
-        assert read_ages() == earlier
-        self.wait_until_healthy(f"{leader.id} has returned")
 
     def stay_apart(self) -> None:
         """No core node lists a worker or has its agent, and a worker rejects the cluster's admin key."""

@@ -30,7 +30,7 @@ def test_each_guarantee_about_standalone_workers_once(subtests, tmp_path):
         Stress("stay_apart"),
         Step.LOAD,
         Stress("release", "1.2.0"),
-        Stress("release_without_copy", "1.3.0"),
+        Stress("release_with_stop", "1.3.0"),
         Stress("outlive", "30"),
         Stress("remove_worker", "SIGTERM"),
         Step.COUNT,
@@ -40,7 +40,7 @@ def test_each_guarantee_about_standalone_workers_once(subtests, tmp_path):
 
 
 @NEEDS_REAL_NODES
-def test_a_release_names_what_went_wrong_and_its_copy_ends_under_any_leader(subtests, tmp_path):
+def test_a_release_names_what_went_wrong(subtests, tmp_path):
     stack = write_stack(
         FargateCluster,
         tmp_path / "stack.json",
@@ -56,6 +56,5 @@ def test_a_release_names_what_went_wrong_and_its_copy_ends_under_any_leader(subt
         Stress("release", "1.1.0"),
         Stress("fail_on_workers", "1.2.0"),
         Stress("release_on_full_disk", "1.3.0"),
-        Stress("hand_over_copy"),
     ]
     run_steps(subtests, "standalone_cluster.py", stack, *steps)

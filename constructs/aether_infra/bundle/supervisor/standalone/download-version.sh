@@ -4,8 +4,8 @@
 #     ARTIFACT-SHA1         a JAR
 #     ARTIFACT.libraries    for a slice from another tool, whose libraries the record lacks: those that the core nodes have
 #
-# Reads: ADMIN_REQUEST_TIMEOUT CORE_MAX DOWNLOAD HTTP_ERROR NODE_SETTINGS SUPERVISOR WORKER artifact jar line
-#   pruned_checksums sha1 stage voter_hosts worker_rank
+# Reads: ADMIN_REQUEST_TIMEOUT CORE_MAX DOWNLOAD HTTP_ERROR KEY_DESIRED NODE_SETTINGS SUPERVISOR WORKER artifact jar
+#   line pruned_checksums record sha1 stage voter_hosts worker_rank
 # Sets: artifact jar pruned_checksums sha1 stage
 
 # Each worker starts with another core node.
@@ -62,6 +62,13 @@ download_version() { # version
         fi
     done
 }
+# A deployment can still undo this record, so only JARs with a checksum are safe to keep.
+download_ahead() {
+    coming_record=$(print_core_key "$KEY_DESIRED") || return
+    [ "$coming_record" != "$record" ] && [ "$coming_record" != "$downloaded_record" ] || return
+    downloaded_record=$coming_record
+    coming_jars=$(list_record_jars "$coming_record" | cut -d ' ' -f 2- | grep -v ' -$') && download_version "$coming_jars"
+}
 list_jar_names() { # versions
     echo "$1" | while read -r _ artifact _ sha1; do
         echo "$artifact-$sha1"
@@ -76,7 +83,7 @@ upload_version() { # version
     done
 }
 prune_downloads() {
-    needed_jars=$(list_jar_names "$(cat "$WORKER"/*/wanted "$WORKER"/*/running "$WORKER"/*/old "$WORKER"/*/served 2>/dev/null)")
+    needed_jars=$(list_jar_names "$(cat "$WORKER"/*/wanted "$WORKER"/*/running "$WORKER"/*/beside "$WORKER"/*/served 2>/dev/null)")
     pruned_checksums=$(for jar in "$WORKER"/jars/*; do
         name=${jar##*/}
         if has_line "$needed_jars" "$name" || has_line "$needed_jars" "${name%.libraries}--"; then continue; fi

@@ -6,8 +6,8 @@
 # /tmp/worker/delay       the seconds from a failed start to the next restart, if an earlier restart has not helped
 #
 # Reads: CORE_MAX DOWNLOAD_STAGGER FAILED_VERSION_TIMEOUT FAST_INTERVAL FOLLOW_SECONDS FULL_ROUND_INTERVAL
-#   INTERVAL_SECONDS LONGEST_RESTART_INTERVAL TURN_TIMEOUT WORKER applications directory has_custom_command line
-#   needed_turn record round_at worker_rank
+#   INTERVAL_SECONDS KEY_LOCK LONGEST_RESTART_INTERVAL TURN_TIMEOUT WORKER applications directory has_custom_command
+#   line needed_turn record round_at worker_rank
 # Sets: directory failure_report needed_turn record round_at
 
 follow_application() { # directory
@@ -20,19 +20,18 @@ follow_application() { # directory
 }
 # Deletions come first, because another application may take over their slices. Fails if the worker is still behind.
 follow_applications() {
-    is_following=yes has_changed=no has_every_application=yes needed_turn='' lagging_applications=''
+    is_following=yes has_every_application=yes needed_turn='' lagging_applications=''
     list_applications
     for directory in $applications; do
         if [ -e "$directory/wanted" ]; then continue; fi
         has_changed=yes
-        if stop_file "$directory/running" && stop_file "$directory/old"; then rm -r "$directory"; else is_following=no; fi
+        if stop_file "$directory/beside" && stop_file "$directory/running"; then rm -r "$directory"; else is_following=no; fi
     done
     for directory in $applications; do
         if [ ! -e "$directory/wanted" ] || follow_application "$directory"; then continue; fi
         is_following=no lagging_applications="$lagging_applications $directory"
-        runs_any_version "$directory" || has_every_application=no
+        runs_version "$directory/running" || has_every_application=no
     done
-    if [ "$has_changed" = yes ]; then prune_downloads; fi
     [ "$is_following" = yes ]
 }
 find_application() { # check; sets `directory` to the first that passes it
@@ -125,22 +124,39 @@ is_long_behind() {
     fi
 }
 run_follower_round() {
-    round_at=$(now)
+    round_at=$(now) has_changed=no
     if update_record; then unread_since=''; else unread_since=${unread_since:-$round_at}; fi
     if is_follow_due; then try_to_follow; fi
+    # The lock that would delay the report may be gone by now.
+    if [ "$has_changed" = yes ] && has_core_row "$KEY_LOCK."; then read_core_keys; fi
     take_turn "$needed_turn"
     set_flag /tmp/health/no-record [ $((round_at - ${unread_since:-$round_at})) -ge "$FOLLOW_SECONDS" ]
     if is_long_behind; then set_flag /tmp/health/behind true; fi
     publish_report
+    if [ "$has_changed" = yes ]; then prune_downloads; fi
+}
+# The first wave of downloads has no delay, so its workers watch a deployment closely. The others add no load.
+watches_deployment() {
+    has_core_row "$KEY_LOCK." && rank_worker && [ "$worker_rank" -lt "$CORE_MAX" ]
+}
+await_follower_round() {
+    if [ ! -e /tmp/joined-once ]; then
+        pause 1
+    elif watches_deployment; then
+        download_ahead
+        await_changed_keys
+    else
+        pause "$FAST_INTERVAL"
+    fi
 }
 follow_record() {
     record=$(cat "$WORKER/record" 2>/dev/null)
     while :; do
         run_follower_round
-        if [ -e /tmp/joined-once ]; then pause "$FAST_INTERVAL"; else pause 1; fi
+        await_follower_round
     done
 }
 forget_process() {
     rm -f "$WORKER/generation" "$WORKER/lacks" "$WORKER/leaving" "$WORKER/drained"
-    rm -f "$WORKER"/*/running "$WORKER"/*/old "$WORKER"/*/failed
+    rm -f "$WORKER"/*/running "$WORKER"/*/beside "$WORKER"/*/failed
 }

@@ -6,8 +6,8 @@
 #     wanted            a line `ID ARTIFACT STAGE SHA1` for each JAR of the application; missing once it is deleted
 #     kept              exists if the core nodes have lost the application, instead of deleting it
 #
-# Reads: API_CONFIG_OVERRIDES CORE_MAX HEALTH_PORT KEY_DESIRED KEY_EPOCH KEY_OVERLAP KEY_STALLED REQUEST_TIMEOUT
-#   SUPERVISOR TAB WORKER applications core_keys directory queried_host quorum_size record round_at voter_hosts
+# Reads: API_CONFIG_OVERRIDES CORE_MAX HEALTH_PORT KEY_DESIRED KEY_EPOCH KEY_STALLED POLL_INTERVAL
+#   REQUEST_TIMEOUT SUPERVISOR TAB WORKER applications core_keys directory queried_host quorum_size record round_at voter_hosts
 # Sets: TAB WORKER applications core_keys directory queried_host record
 
 WORKER=/tmp/worker
@@ -30,6 +30,13 @@ read_core_keys() {
         parsed_response=$response core_keys=$(printf %s "$response" | json_rows)
     fi
     [ -n "$core_keys" ]
+}
+# Returns as soon as the keys of the last core node have changed, and at the latest after about two seconds.
+await_changed_keys() {
+    for _ in 1 2 3 4 5 6 7 8 9 10; do
+        pause "$POLL_INTERVAL"
+        [ "$(get "$queried_host" "$API_CONFIG_OVERRIDES")" = "$parsed_response" ] || return 0
+    done
 }
 print_core_key() { # key
     printf '%s\n' "$core_keys" | select_rows "$1"
@@ -70,10 +77,12 @@ confirm_epoch() {
     if has_core_key "$KEY_EPOCH" "$epoch"; then return; fi
     epoch=$(print_core_key "$KEY_EPOCH") && replace_file "$WORKER/epoch" "$epoch"
 }
+list_record_jars() { # record
+    record_rows "$1" | awk -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
+        -f "$SUPERVISOR/standalone/worker-rows.awk"
+}
 accept_record() { # record
-    recorded_rows=$(record_rows "$1" |
-        awk -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
-            -f "$SUPERVISOR/standalone/worker-rows.awk") || return
+    recorded_rows=$(list_record_jars "$1") || return
     recorded_names=$(echo "$recorded_rows" | cut -d ' ' -f 1 | sort -u)
     for name in $recorded_names; do
         mkdir -p "$WORKER/$name" && rm -f "$WORKER/$name/kept" || return
@@ -103,11 +112,6 @@ update_record() {
     confirm_epoch
 }
 
-# Prints the id of the version that may start beside its predecessor. Fails if that is unknown.
-find_overlap() { # directory
-    has_core_key "$KEY_DESIRED" "$record" || return
-    print_core_key "$KEY_OVERLAP.${1##*/}" || true
-}
 # Prints `runs` or `fails` for what an application does on the core nodes, or nothing if that is unknown. It is also down
 # for a moment during an update and after a restart, but the leader then does not report it as stalled.
 query_application() { # name

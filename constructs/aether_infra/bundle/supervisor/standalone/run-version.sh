@@ -71,11 +71,16 @@ await_stop() { # slices
     done
     return 2
 }
-stop_version() { # version, the slices that keep running
+# A slice that the remaining version has too keeps running.
+stop_version() { # version, optional remaining version
     log "stopping ${1%% *}"
-    set -- "${1%% *}" "$(list_slices "$1" | grep -vxF "${2:--}")"
+    remaining_slices=${2:+$(list_slices "$2")}
+    set -- "${1%% *}" "$(list_slices "$1" | grep -vxF -e "$remaining_slices")"
     delete_blueprint "$1"
-    [ -n "$2" ] || return 0
+    if [ -z "$2" ]; then
+        is_blueprint_gone "$1"
+        return
+    fi
     await_stop "$2" && return
     # Aether's slice scaler can detach a slice from its blueprint.
     [ $? = 1 ] && send_slices "$@" && delete_blueprint "$1" && await_stop "$2"

@@ -2,8 +2,9 @@
 #
 # Each of these files in /tmp/worker/GROUP:NAME/ has a version:
 #
-#     running         the version, from before its start until after its stop
-#     old             its predecessor, while both run
+#     running         the version that serves, until after its stop. Without a predecessor, from before its start
+#     beside          the new version until it has started beside that one, and then the old one until it has stopped.
+#                     So it is always safe to stop this version, wherever a switch was interrupted
 #     served          the last one that has started. The worker returns to it if a new one fails
 #     failed          has failed in this process. Aether remembers a failed resource, so only a new process may help
 #     suspected       a new process has tried it first, and has not started any version since
@@ -12,31 +13,29 @@
 # The file `cause` says why the version in `failed` has failed: see `failure-cause.awk`. It is empty if the attempt
 # failed before the start, which says nothing about the version.
 #
-# Reads: FOLLOW_SECONDS WORKER
+# Reads: KEY_DESIRED KEY_OVERLAP REPAIRS WORKER record
 # Sets: needed_turn
 
 runs_version() { # file
     [ -s "$1" ] && are_active "$(list_slices "$(cat "$1")")"
 }
-runs_any_version() { # directory
-    runs_version "$1/running" || runs_version "$1/old"
-}
 has_lost_application() { # directory
-    [ -e "$1/served" ] && [ -e "$1/wanted" ] && ! runs_any_version "$1"
+    [ -e "$1/served" ] && [ -e "$1/wanted" ] && ! runs_version "$1/running"
 }
 is_wanted() { # file with a version
     [ -e "$1" ] && [ "$(cat "$1")" = "$(cat "${1%/*}/wanted")" ]
 }
-# A slice that the other version has too keeps running.
 stop_file() { # file with a version
     [ -e "$1" ] || return 0
-    if [ "${1##*/}" = old ]; then other_file=${1%/*}/running; else other_file=${1%/*}/old; fi
-    stop_version "$(cat "$1")" "$(list_slices "$(cat "$other_file" 2>/dev/null)")" && rm -f "$1"
+    remaining_version=''
+    if [ "${1##*/}" = beside ]; then remaining_version=$(cat "${1%/*}/running" 2>/dev/null); fi
+    stop_version "$(cat "$1")" "$remaining_version" && rm -f "$1"
 }
 start_file() { # file, version
     upload_version "$2" && stop_file "$1" && replace_file "$1" "$2" || return
     start_began_at=$(now)
-    if start_version "$2" || { has_unordered_slices "$2" && stop_file "$1" && replace_file "$1" "$2" && start_in_order "$2"; }; then return; fi
+    if start_version "$2"; then return; fi
+    if has_unordered_slices "$2" && stop_file "$1" && replace_file "$1" "$2" && start_in_order "$2"; then return; fi
     failure_cause=$(explain_failed_start "$start_began_at")
     failure_cause="does not start${failure_cause:+: $failure_cause}"
     log "${2%% *} does not start: see the lines above"
@@ -49,43 +48,53 @@ note_failure() { # directory; always fails
     return 1
 }
 
-# Always fails, because the old version must stay until the worker has drained.
-stop_first() { # directory, reason
-    if is_wanted "$1/failed"; then return 1; fi
-    log_once "the worker must leave the load balancer to stop ${1##*/} before it updates it, because $2"
-    needed_turn=switch
-    return 1
+# The CLI has compared the coordinates too, but this worker may have skipped a version.
+can_overlap() { # directory
+    read -r old_id _ <"$1/running" && read -r new_id _ <"$1/wanted" || return
+    [ "$REPAIRS" = on ] && [ "$old_id" != "$new_id" ] || return
+    old_jars=$(cut -d ' ' -f 2,4 "$1/running") new_jars=$(cut -d ' ' -f 2,4 "$1/wanted")
+    if [ "$old_jars" = "$new_jars" ]; then return; fi
+    has_core_key "$KEY_OVERLAP.${1##*/}" "$new_id" &&
+        ! printf '%s\n' "$old_jars" "$new_jars" | sort -u | cut -d ' ' -f 1 | uniq -d | grep -q .
 }
-# Fails if the old version must stay for now.
-cover_switch() { # directory
+ask_to_stop_first() { # directory, reason
+    if is_wanted "$1/failed"; then return; fi
+    log_once "the worker must leave the load balancer and stop ${1##*/} to update it, because $2"
+    needed_turn=switch
+}
+# Sets `start_function`. Fails if the old version must stay for now.
+choose_start() { # directory
+    start_function=start_alone
     runs_version "$1/running" || return 0
     if has_no_traffic; then
         fails is_wanted "$1/failed"
-    elif ! overlap_id=$(find_overlap "$1"); then
-        return 1
-    elif [ "$overlap_id" != "$(head -n 1 "$1/wanted" | cut -d ' ' -f 1)" ] || reuses_coordinates "$1"; then
-        stop_first "$1" 'the two versions cannot run side by side'
-    elif [ -e /tmp/health/heap ]; then
-        stop_first "$1" 'the heap is nearly full'
-    else
-        stop_file "$1/old" && mv "$1/running" "$1/old"
+        return
     fi
+    # Only a core node that has the record says whether its versions can overlap.
+    has_core_key "$KEY_DESIRED" "$record" || return
+    if ! can_overlap "$1"; then
+        ask_to_stop_first "$1" 'the two versions cannot run side by side'
+    elif [ -e /tmp/health/heap ]; then
+        ask_to_stop_first "$1" 'the heap is nearly full'
+    else
+        start_function=start_beside
+    fi
+    [ "$start_function" = start_beside ]
 }
-# The core nodes have checked this, but the worker may have skipped a version.
-reuses_coordinates() { # directory
-    [ "$overlap_id" = "$(head -n 1 "$1/running" | cut -d ' ' -f 1)" ] ||
-        cut -d ' ' -f 2,4 "$1/running" "$1/wanted" | sort -u | cut -d ' ' -f 1 | uniq -d | grep -q .
+start_beside() { # directory
+    start_file "$1/beside" "$(cat "$1/wanted")" &&
+        mv "$1/running" "$1/running.old" && mv "$1/beside" "$1/running" && mv "$1/running.old" "$1/beside"
 }
 # A version can end Java, or break it for the old version too. The next process then starts with the old one.
-start_wanted() { # directory
+start_alone() { # directory
     if [ ! -e "$WORKER/generation" ] && [ -e "$1/served" ] && ! is_wanted "$1/served"; then
         ! is_wanted "$1/suspected" && cp "$1/wanted" "$1/suspected" || return
     fi
-    start_file "$1/running" "$(cat "$1/wanted")"
+    stop_file "$1/beside" && start_file "$1/running" "$(cat "$1/wanted")"
 }
 # Fails if no version runs.
 return_to_served() { # directory
-    if runs_any_version "$1"; then return; fi
+    if runs_version "$1/running"; then return; fi
     [ -e "$1/served" ] && ! is_wanted "$1/served" && start_file "$1/running" "$(cat "$1/served")" && rm -f "$1/suspected"
 }
 # If the core nodes do not say whether they run the application, their last word counts.
@@ -109,17 +118,16 @@ replace_version() { # directory
     if ! download_version "$(cat "$1/wanted")"; then
         log_once "cannot download the JARs of ${1##*/} from the core nodes"
         if [ -e "$1/served" ]; then recover_application "$1"; else [ "$(query_application "${1##*/}")" = fails ]; fi
-    elif ! cover_switch "$1"; then
+    elif ! choose_start "$1"; then
         return 1
-    elif start_wanted "$1"; then
+    elif "$start_function" "$1"; then
         finish_switch "$1"
     else
-        [ -e "$1/running" ] || [ ! -e "$1/old" ] || mv "$1/old" "$1/running"
         note_failure "$1" || recover_application "$1"
     fi
 }
 finish_switch() { # directory
     is_wanted "$1/served" || replace_file "$1/served" "$(cat "$1/wanted")" || return
     for mark in failed suspected excused; do set_flag "$1/$mark" false; done
-    stop_file "$1/old"
+    stop_file "$1/beside"
 }

@@ -1,4 +1,4 @@
-# Standalone workers take turns to leave the load balancer, to stop a version before the next one starts, or for a restart.
+# Standalone workers take turns to leave the load balancer, for a restart or for a switch that stops first.
 #
 # A worker reports the state `switching`, and leaves once it has read that report back and few enough others have that
 # state. The core nodes order the reports, so of two workers at least one sees the other. A worker that cannot report

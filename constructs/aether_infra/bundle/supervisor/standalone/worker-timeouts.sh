@@ -10,5 +10,5 @@ DOWNLOAD_STAGGER=20
 # A version fails only on this worker. The worker then restarts, and doubles the wait up to the longest interval.
 FAILED_VERSION_TIMEOUT=120
 LONGEST_RESTART_INTERVAL=1920
-# Between two checks of a slice that is starting or stopping.
+# Between two checks of a slice that is starting or stopping, or of the keys during a deployment.
 POLL_INTERVAL=0.2
