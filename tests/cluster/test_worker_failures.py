@@ -99,7 +99,7 @@ FAILURES = {
         "",
     ),
     "another application awaits its turn": (
-        f'{FAILED}; {ADD_OTHER}; start_function=start_alone; choose_start() {{ [ ${{1##*:}} = app ]; }}; try_to_follow',
+        f"{FAILED}; {ADD_OTHER}; start_function=start_alone; choose_start() {{ [ ${{1##*:}} = app ]; }}; try_to_follow",
         None,
         "",
     ),

@@ -34,7 +34,7 @@ read_core_keys() {
 # Returns as soon as the keys of the last core node have changed, and at the latest after about two seconds.
 await_changed_keys() {
     for _ in 1 2 3 4 5 6 7 8 9 10; do
-        pause "$POLL_INTERVAL"
+        sleep "$POLL_INTERVAL"
         [ "$(get "$queried_host" "$API_CONFIG_OVERRIDES")" = "$parsed_response" ] || return 0
     done
 }
