@@ -47,7 +47,6 @@ from kept_connections import KeptConnections
 from probe_slice import build_ping
 
 WORK = Path("/run/cluster")
-PROXY_FILE = Path(__file__).resolve().parents[3] / "tools/node-image/haproxy.cfg"
 IMAGE_FILES = os.environ.get("AETHER_IMAGE_FILES")
 """A directory with the files of a node's image, which real nodes then use instead of the host's."""
 GATEWAY = "10.77.255.254"
@@ -169,7 +168,6 @@ class Node(threading.Thread):
         self.volumes = [f"{dns}:/etc/resolv.conf"]
         self.volumes += [f"{path}:{path}" for path in options.directories if not path.is_relative_to("/usr")]
         self.volumes += [f"{options.jar}:/app/aether-node.jar"] if options.jar else []
-        self.volumes += [f"{PROXY_FILE}:/app/haproxy.cfg"]
         self.java_directory = options.java.parent
         if options.jar and IMAGE_FILES:
             self.volumes += [f"{IMAGE_FILES}/{name}:/{name}" for name in ("app", "opt", "usr")]
