@@ -30,6 +30,8 @@ public final class Requests {
     private record Routing(Selection selection, boolean mayForward) {}
 
     private static final ScopedValue<Routing> ROUTING = ScopedValue.newInstance();
+    private static final String HEALTH_CHECK = "/health/";
+    private static final Object NO_LOCAL_ROUTE = new Object();
 
     public static void receive(AppHttpServerImpl server, RequestContext request, ResponseWriter response, String id) {
         String method = request.method().name();
@@ -41,6 +43,14 @@ public final class Requests {
             // Netty's codec for HTTP/1.1 remembers the original method, and leaves out the body.
             var get = new NettyRequestContext(id, HttpMethod.GET, request.path(), request.headers(), request.queryParams(), request.body());
             receive(server, get, response, id);
+        } else if (response instanceof NettyResponseWriter writer && !server.normalizePath(request.path()).equals(HEALTH_CHECK)) {
+            Object route = selection == null ? NO_LOCAL_ROUTE : List.of(method, selection.endpoint().template());
+            Thread eventLoop = Thread.currentThread();
+            Shedding.submit(route, request, writer, admitted -> {
+                // A release may have replaced the handler while the request has waited.
+                Selection current = Thread.currentThread() == eventLoop ? selection : LocalRoutes.select(method, RequestPath.of(request));
+                handle(server, request, admitted, current, true);
+            });
         } else {
             handle(server, request, response, selection, true);
         }

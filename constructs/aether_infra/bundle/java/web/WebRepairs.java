@@ -40,6 +40,7 @@ public final class WebRepairs {
         patcher.redirect(PROMISE + "Impl$CompletionFold", "Functions$Fn1.apply", 1, "web/Callbacks.fold");
         patcher.redirect(PROMISE + "Impl$CompletionOnResult", "Consumer.accept", 1, "web/Callbacks.accept");
         patcher.redirect(PROMISE, "Consumer.accept", 3, "web/Callbacks.accept");
+        patcher.redirect("org/pragmatica/lang/AsyncExecutor", "ExecutorService.submit", 2, "overload/Tasks.submit");
 
         patcher.redirect("org/pragmatica/aether/config/ConfigLoader", "ConfigLoader.buildJwtConfig", 1, "web/Tokens.readSettings");
         patcher.redirect(SERVER, "AppHttpServerImpl.buildSecurityValidator", 1, "web/Tokens.createValidator");

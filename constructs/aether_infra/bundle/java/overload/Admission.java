@@ -1,0 +1,180 @@
+package repairs.overload;
+
+import java.util.HashMap;
+import java.util.LinkedHashSet;
+import java.util.Map;
+import java.util.SequencedSet;
+import java.util.Set;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
+import java.util.function.LongSupplier;
+
+/**
+ * Decides when each request of a node starts, and which ones are rejected. All times are in nanoseconds.
+ *
+ * <p>A request passes two lines. At the entrance, it waits for a place under `max_concurrent_requests`. It then waits
+ * until its {@link Route} has room. Without overload, both lines are empty.
+ *
+ * <p>This object's lock also guards the routes and the tickets.
+ */
+public final class Admission {
+    static final long MILLISECOND = 1_000_000;
+    static final long SECOND = 1000 * MILLISECOND;
+    /** How long a request waits at the entrance, or for an overloaded route. */
+    static final long SHORT_WAIT = 250 * MILLISECOND;
+    private static final long TICK = 10 * MILLISECOND;
+
+    /**
+     * @param maxConcurrent 0 for no fixed limit
+     * @param timeout the client has got status 504 by then
+     * @param maxBytes for all waiting requests together
+     */
+    public record Limits(int maxConcurrent, long timeout, long maxBytes, int processors) {}
+
+    private final Limits limits;
+    private final LongSupplier clock;
+    private final BooleanSupplier isCpuBusy;
+    private final Line entrance = new Line();
+    /** The requests that have passed the entrance and have no response yet, oldest first. */
+    private final SequencedSet<Ticket> admitted = new LinkedHashSet<>();
+    private final Map<Object, Route> routes = new HashMap<>();
+    private final Set<Route> waitingRoutes = new LinkedHashSet<>();
+    private long nextCpuCheck;
+
+    public Admission(Limits limits, LongSupplier clock, BooleanSupplier isCpuBusy) {
+        this.limits = limits;
+        this.clock = clock;
+        this.isCpuBusy = isCpuBusy;
+        this.nextCpuCheck = clock.getAsLong();
+    }
+
+    /** Returns true if the caller must run the handler itself, which it offers with `canRunHere`. */
+    public synchronized boolean arrive(Ticket ticket, Object routeName, boolean canRunHere) {
+        long now = clock.getAsLong();
+        ticket.arrivedAt = now;
+        ticket.route = routes.computeIfAbsent(routeName, _ -> new Route(limits.processors(), now));
+        forgetUnanswered(now);
+        if (canRunHere && entrance.isEmpty() && hasPlace() && ticket.route.isClear(now)) {
+            admitted.add(ticket);
+            ticket.route.begin(ticket, now);
+            return true;
+        }
+        boolean wasIdle = !hasWaiting();
+        entrance.add(ticket);
+        advance(now);
+        limitMemory();
+        if (wasIdle && hasWaiting()) {
+            notifyAll();
+        }
+        return false;
+    }
+
+    /** A started request has its response. Further calls have no effect. */
+    public synchronized void finish(Ticket ticket, boolean isSuccess) {
+        long now = clock.getAsLong();
+        if (admitted.remove(ticket)) {
+            ticket.route.finish(ticket, isSuccess, now);
+            advance(now);
+        }
+    }
+
+    /** Never returns. No event tells when a thread starts to wait for I/O, so the lines are also checked regularly. */
+    public void keepTicking() {
+        while (true) {
+            awaitWaiting();
+            LockSupport.parkNanos(TICK);
+            tick();
+        }
+    }
+
+    void tick() {
+        // The check takes milliseconds, so it runs without the lock.
+        if (needsCpuCheck()) {
+            reportCpu(isCpuBusy.getAsBoolean());
+        }
+        synchronized (this) {
+            long now = clock.getAsLong();
+            forgetUnanswered(now);
+            advance(now);
+        }
+    }
+
+    private void advance(long now) {
+        while (!entrance.isEmpty() && hasPlace()) {
+            Ticket ticket = entrance.takeOldest();
+            admitted.add(ticket);
+            ticket.route.line.add(ticket);
+            waitingRoutes.add(ticket.route);
+        }
+        while (entrance.longestWait(now) > SHORT_WAIT) {
+            reject(entrance.takeOldest());
+        }
+        for (Route route : waitingRoutes) {
+            route.startWaiting(now);
+            route.shed(now, this::reject);
+        }
+        waitingRoutes.removeIf(route -> route.line.isEmpty());
+    }
+
+    private boolean hasPlace() {
+        return limits.maxConcurrent() == 0 || admitted.size() < limits.maxConcurrent();
+    }
+
+    private void reject(Ticket ticket) {
+        admitted.remove(ticket);
+        ticket.reject();
+    }
+
+    /** A handler that never responds must not keep its place, and a request must not start after its 504. */
+    private void forgetUnanswered(long now) {
+        while (!admitted.isEmpty() && now - admitted.getFirst().arrivedAt > limits.timeout()) {
+            Ticket oldest = admitted.removeFirst();
+            if (!oldest.route.forget(oldest)) {
+                oldest.route.line.takeOldest().reject();
+            }
+        }
+    }
+
+    /** The line that holds the most memory pays, so that a flood leaves room for the other routes. */
+    private void limitMemory() {
+        while (true) {
+            Line largest = entrance;
+            long total = entrance.bytes();
+            for (Route route : waitingRoutes) {
+                total += route.line.bytes();
+                largest = route.line.bytes() > largest.bytes() ? route.line : largest;
+            }
+            if (total <= limits.maxBytes()) {
+                return;
+            }
+            reject(largest.takeNewest());
+        }
+    }
+
+    private boolean hasWaiting() {
+        return !entrance.isEmpty() || !waitingRoutes.isEmpty();
+    }
+
+    private synchronized void awaitWaiting() {
+        try {
+            while (!hasWaiting()) {
+                wait();
+            }
+        } catch (InterruptedException _) {
+            // Requests depend on this thread for as long as the JVM runs.
+        }
+    }
+
+    private synchronized boolean needsCpuCheck() {
+        long now = clock.getAsLong();
+        return now - nextCpuCheck >= 0 && waitingRoutes.stream().anyMatch(route -> route.needsCpuCheck(now));
+    }
+
+    private synchronized void reportCpu(boolean isBusy) {
+        long now = clock.getAsLong();
+        nextCpuCheck = isBusy ? now + SECOND : now;
+        for (Route route : waitingRoutes) {
+            route.reportCpu(isBusy, now);
+        }
+    }
+}

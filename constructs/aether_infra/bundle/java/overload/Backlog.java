@@ -1,0 +1,111 @@
+package repairs.overload;
+
+import static repairs.overload.Admission.MILLISECOND;
+import static repairs.overload.Admission.SECOND;
+
+/**
+ * Limits a route's running requests while they queue inside the application, for example for database connections.
+ *
+ * <p>A dependency that gets slower looks like such a queue, so a limit begins as an experiment that only delays
+ * requests. Behind a queue, fewer requests get faster responses at the same rate. Otherwise the rate falls, and the
+ * limit ends.
+ */
+final class Backlog {
+    /** No experiment begins unless the running requests need at least so long at the current rate. */
+    private static final long LONG_BACKLOG = 5 * SECOND;
+    private static final long SLACK = 300 * MILLISECOND;
+    /** The requests that a failed experiment has delayed get so long to start. */
+    private static final long CATCH_UP = 2 * SECOND;
+    private static final int RESPONSES_PER_REVIEW = 10;
+
+    private Trend trend;
+    /** Null while there is no limit. */
+    private Limit limit;
+    private long doubtfulUntil;
+
+    Backlog(long now) {
+        trend = new Trend(now);
+        doubtfulUntil = now;
+    }
+
+    boolean admits(int running, long now) {
+        if (limit != null && !limit.review(now)) {
+            lift(now);
+        }
+        return limit == null || limit.admits(running);
+    }
+
+    void lift(long now) {
+        if (limit != null) {
+            limit = null;
+            trend = new Trend(now);
+            doubtfulUntil = now + CATCH_UP;
+        }
+    }
+
+    /** Whether requests may be waiting only because of a wrong guess. */
+    boolean isInDoubt(long now) {
+        return limit == null ? now - doubtfulUntil < 0 : !limit.hasHelped;
+    }
+
+    void observe(long startedAt, boolean isSuccess, int running, long now) {
+        if (limit != null) {
+            limit.observe(startedAt, isSuccess, now);
+        } else if (trend.observe(now - startedAt, isSuccess, running, now) instanceof Trend.Growth growth) {
+            long target = growth.usualLatency() * 3 / 2 + SLACK;
+            if (running / growth.rate() * SECOND > Math.max(LONG_BACKLOG, 3 * target)) {
+                limit = new Limit(target, growth.rate(), now);
+            }
+        }
+    }
+
+    /** By Little's law, it admits as many requests as the route answers within the target latency. */
+    private static final class Limit {
+        private final long target;
+        private final double firstRate;
+        private final long since;
+        private double rate;
+        private long backlogLatency;
+        private boolean hasHelped;
+
+        private long reviewedAt;
+        private int responses;
+        private boolean wasReached;
+
+        Limit(long target, double rate, long now) {
+            this.target = target;
+            this.firstRate = rate;
+            this.since = now;
+            this.rate = rate;
+            this.reviewedAt = now;
+        }
+
+        boolean admits(int running) {
+            boolean hasRoom = running <= rate * target / SECOND;
+            wasReached |= !hasRoom;
+            return hasRoom;
+        }
+
+        void observe(long startedAt, boolean isSuccess, long now) {
+            responses++;
+            if (startedAt - since <= 0) {
+                backlogLatency = now - startedAt;
+            } else if (isSuccess && now - startedAt < backlogLatency / 2) {
+                hasHelped = true;
+            }
+        }
+
+        /** Returns whether the limit is still needed, and costs no throughput. */
+        boolean review(long now) {
+            if (now - reviewedAt < Math.max(target, RESPONSES_PER_REVIEW / firstRate * SECOND)) {
+                return true;
+            }
+            rate = (double) responses * SECOND / (now - reviewedAt);
+            boolean isRight = wasReached && rate > firstRate / 2 && (hasHelped || rate < firstRate * 2);
+            reviewedAt = now;
+            responses = 0;
+            wasReached = false;
+            return isRight;
+        }
+    }
+}

@@ -1,0 +1,31 @@
+package repairs.overload;
+
+import java.io.File;
+import java.io.FileInputStream;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+
+/** Asks Linux whether this process lacks CPU time. Utilization cannot tell, because a container may get less than its limit. */
+public final class Cpu {
+    /** The state follows the thread's id and its name of at most 15 bytes: see proc_pid_stat(5). */
+    private static final int START_OF_STAT = 32;
+
+    /** Whether more threads are runnable than the processors can run, besides the caller. False on other systems. */
+    public static boolean isBusy() {
+        File[] threads = new File("/proc/self/task").listFiles();
+        int missing = Runtime.getRuntime().availableProcessors() + 3;
+        for (int i = 0; threads != null && i < threads.length && missing > 0; i++) {
+            missing -= isRunnable(threads[i]) ? 1 : 0;
+        }
+        return missing == 0;
+    }
+
+    private static boolean isRunnable(File thread) {
+        try (var stat = new FileInputStream(new File(thread, "stat"))) {
+            return new String(stat.readNBytes(START_OF_STAT), StandardCharsets.ISO_8859_1).contains(") R ");
+        } catch (IOException _) {
+            // The thread has ended.
+            return false;
+        }
+    }
+}

@@ -1,0 +1,127 @@
+package repairs.overload;
+
+import static repairs.overload.Admission.SECOND;
+import static repairs.overload.Admission.SHORT_WAIT;
+
+import java.util.LinkedHashSet;
+import java.util.SequencedSet;
+import java.util.function.Consumer;
+
+/**
+ * The requests of one route. Routes share no limit, so a flood of one route makes no other route wait.
+ *
+ * <p>A request waits only if starting it would not get more work done: while enough requests of its route compete for
+ * the CPU, or while they queue inside the application (see {@link Backlog}). Requests that wait for I/O are not limited.
+ *
+ * <p>Waiting is harmless, so a burst is served whole. The route is overloaded only if its line is seconds long and
+ * still grows. As in CoDel, requests then wait only briefly, until the route is idle or has rejected none for a while.
+ */
+final class Route {
+    private static final long LONG_WAIT = 3 * SECOND;
+    private static final long CALM = SECOND;
+    /** Without overload, so many times more requests may compute, so that a few long ones do not block the short ones. */
+    private static final int HEADROOM = 4;
+    /** The search for computing requests gives up after so many others, because thousands may be waiting for I/O. */
+    private static final int MAX_SKIPPED = 256;
+
+    final Line line = new Line();
+    private final SequencedSet<Ticket> running = new LinkedHashSet<>();
+    private final Backlog backlog;
+    /** So many computing requests keep all processors busy. */
+    private final int fewestComputing;
+    private int mostComputing;
+    private long overloadedUntil;
+
+    private long sampledAt;
+    private int sampledLength;
+    /** The length of the line one to two seconds ago. */
+    private int earlierLength;
+
+    Route(int processors, long now) {
+        backlog = new Backlog(now);
+        fewestComputing = 2 * processors + 2;
+        mostComputing = HEADROOM * fewestComputing;
+        overloadedUntil = now;
+        sampledAt = now;
+    }
+
+    /** Whether a new request can start at once, and there is no sign of overload. */
+    boolean isClear(long now) {
+        return line.isEmpty() && !isOverloaded(now) && hasRoom(now);
+    }
+
+    void begin(Ticket ticket, long now) {
+        ticket.startedAt = now;
+        running.add(ticket);
+    }
+
+    void finish(Ticket ticket, boolean isSuccess, long now) {
+        running.remove(ticket);
+        backlog.observe(ticket.startedAt, isSuccess, running.size(), now);
+        if (running.isEmpty() && line.isEmpty()) {
+            overloadedUntil = now;
+            backlog.lift(now);
+        }
+    }
+
+    /** Returns false if the request has not started. */
+    boolean forget(Ticket ticket) {
+        return running.remove(ticket);
+    }
+
+    void startWaiting(long now) {
+        while (!line.isEmpty() && hasRoom(now)) {
+            Ticket ticket = line.takeOldest();
+            begin(ticket, now);
+            ticket.start();
+        }
+    }
+
+    void shed(long now, Consumer<Ticket> reject) {
+        if (now - sampledAt >= SECOND) {
+            earlierLength = sampledLength;
+            sampledLength = line.size();
+            sampledAt = now;
+        }
+        boolean fallsBehind = line.longestWait(now) > LONG_WAIT && line.size() > earlierLength;
+        if (isOverloaded(now) || fallsBehind && !backlog.isInDoubt(now)) {
+            while (line.longestWait(now) > SHORT_WAIT) {
+                overloadedUntil = now + CALM;
+                reject.accept(line.takeOldest());
+            }
+        }
+    }
+
+    /** Java also calls a thread runnable while it blocks in native code, for example to read a file. */
+    boolean needsCpuCheck(long now) {
+        return !isOverloaded(now) && areComputing(mostComputing);
+    }
+
+    void reportCpu(boolean isBusy, long now) {
+        if (needsCpuCheck(now)) {
+            mostComputing = isBusy ? HEADROOM * fewestComputing : 2 * mostComputing;
+        }
+    }
+
+    private boolean isOverloaded(long now) {
+        return now - overloadedUntil < 0;
+    }
+
+    private boolean hasRoom(long now) {
+        return backlog.admits(running.size(), now) && !areComputing(isOverloaded(now) ? fewestComputing : mostComputing);
+    }
+
+    private boolean areComputing(int count) {
+        if (running.size() < count) {
+            return false;
+        }
+        int computing = 0;
+        int others = 0;
+        for (Ticket ticket : running.reversed()) {
+            if (ticket.isComputing() ? ++computing == count : ++others == MAX_SKIPPED) {
+                break;
+            }
+        }
+        return computing == count;
+    }
+}

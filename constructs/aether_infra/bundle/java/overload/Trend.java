@@ -1,0 +1,82 @@
+package repairs.overload;
+
+import static repairs.overload.Admission.MILLISECOND;
+import static repairs.overload.Admission.SECOND;
+
+/**
+ * Recognizes the responses of a growing queue.
+ *
+ * <p>Slow responses are no evidence. Behind a growing queue, the responses of one moment all take about equally long,
+ * even the fastest one gets slower several times in a row, and ever more requests run.
+ */
+final class Trend {
+    private static final long WINDOW = 200 * MILLISECOND;
+    private static final int MIN_SAMPLES = 4;
+    private static final long STEP = 150 * MILLISECOND;
+    private static final long LONGEST_STEP = 10 * SECOND;
+    private static final int MIN_STEPS = 3;
+
+    /** The latency at the first step, and the responses per second since then. */
+    record Growth(long usualLatency, double rate) {}
+
+    private long windowStart;
+    private int samples;
+    private long fastest = Long.MAX_VALUE;
+    private long slowest;
+
+    private int steps;
+    private long stepAt;
+    private long latencyAtStep;
+    private int runningAtStep;
+
+    private long firstStepAt;
+    private long usualLatency;
+    private long responses;
+
+    Trend(long now) {
+        windowStart = now;
+        stepAt = now;
+    }
+
+    /** Returns null unless this response completes a further step of a growth. An error can be fast despite a queue. */
+    Growth observe(long latency, boolean isSuccess, int running, long now) {
+        responses++;
+        if (isSuccess) {
+            samples++;
+            fastest = Math.min(fastest, latency);
+            slowest = Math.max(slowest, latency);
+        }
+        if (samples < MIN_SAMPLES || now - windowStart < WINDOW) {
+            return null;
+        }
+        Growth growth = closeWindow(running, now);
+        windowStart = now;
+        samples = 0;
+        fastest = Long.MAX_VALUE;
+        slowest = 0;
+        return growth;
+    }
+
+    private Growth closeWindow(int running, long now) {
+        if (fastest < latencyAtStep - STEP || running < runningAtStep / 2 || now - stepAt > LONGEST_STEP) {
+            steps = 0;
+            mark(running, now);
+        } else if (fastest > latencyAtStep + STEP && running > runningAtStep && slowest < 2 * fastest) {
+            mark(running, now);
+            if (++steps == 1) {
+                firstStepAt = now;
+                usualLatency = fastest;
+                responses = 0;
+            } else if (steps >= MIN_STEPS && fastest > 2 * usualLatency) {
+                return new Growth(usualLatency, (double) responses * SECOND / (now - firstStepAt));
+            }
+        }
+        return null;
+    }
+
+    private void mark(int running, long now) {
+        stepAt = now;
+        latencyAtStep = fastest;
+        runningAtStep = running;
+    }
+}
