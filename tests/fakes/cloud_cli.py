@@ -110,7 +110,7 @@ COMMANDS = {
     "aws ssm get-parameter": {"--name", "--with-decryption", "--region", "--output"},
     "aws ssm start-session": {"--target", "--document-name", "--parameters", "--region"},
     # https://learn.microsoft.com/en-us/cli/azure/reference-index
-    "az acr login": {"--name"},
+    "az acr login": {"--name", "--expose-token", "--query", "--subscription", "--output"},
     "az aks get-credentials": {"--name", "--resource-group", "--subscription", "--file"},
     "az account show": {"--subscription", "--output"},
     "az aks get-versions": {"--location", "--subscription", "--output"},
@@ -166,7 +166,7 @@ COMMANDS = {
     "doctl vpcs update": {"--default"},
     # https://cloud.google.com/sdk/gcloud/reference
     "gcloud auth application-default print-access-token": {"--quiet"},
-    "gcloud auth print-access-token": set(),
+    "gcloud auth print-access-token": {"--project", "--quiet"},
     "gcloud billing projects describe": {"--project", "--format", "--quiet"},
     "gcloud compute addresses list": {"--filter", "--project", "--format", "--quiet"},
     "gcloud compute networks subnets describe": {"--region", "--project", "--format", "--quiet"},
@@ -276,6 +276,7 @@ FLAGS |= {
     "--all-containers",
     "--previous",
     "--details",
+    "--expose-token",
     "--force-new-deployment",
     "--ignore-errors",
     "--ignore-not-found",
@@ -349,7 +350,7 @@ def install(directory: Path, answers: dict[str, Any]) -> None:
 
     for each in (answers, *(later for _, later in answers.get("then", ()))):
         for command, response in each.items():
-            if command.startswith("aws ") and response:
+            if command.startswith("aws ") and response and command != "aws ecr get-login-password":
                 _check_shape(response, aws_operation(command).output_shape)
     directory.mkdir(exist_ok=True)
     for name in {command.split()[0] for command in COMMANDS} | {"session-manager-plugin"}:

@@ -18,6 +18,7 @@ from aether_infra.config.checks import Check, list_of, network, number, number_o
 from aether_infra.config.cloud import KUBERNETES_VERSION, MaintenanceWindow
 from aether_infra.config.keys import defaults_of, for_constructs, key, rule, warning
 from aether_infra.config.problems import join_words, show
+from aether_infra.config.registry_login import RegistryLogin
 from aether_infra.config.section import Architecture, CloudSection
 from aether_infra.errors import Problem
 from aether_infra.kubernetes.allocatable import pod_memory_mib, pod_millicores
@@ -151,7 +152,11 @@ class AzureConfig(CloudSection):
     private_api_access: ClassVar = False
     credentials: ClassVar = "run az login, in a pipeline with --service-principal"
     lifecycle: ClassVar = LIFECYCLE
-    registry_login: ClassVar = 'az acr login --name "${host%%.*}"'
+    # Without `--expose-token`, az would pass the token to Docker on its command line.
+    registry_login: ClassVar = RegistryLogin(
+        command="az acr login --name {0} --expose-token --query accessToken --output tsv",
+        user="00000000-0000-0000-0000-000000000000",
+    )
     unsupported_keys: ClassVar = {
         "cloud.health.healthy_threshold": "aks vm",
         "cloud.shutdown.dns_ttl_seconds": "aks vm",

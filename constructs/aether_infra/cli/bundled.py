@@ -21,6 +21,8 @@ REFERENCE_FILES: Final = (
     "tools/checkov.yaml",
     "images/node-image/*",
 )
+NODE_IMAGE: Final = ROOT / "images/node-image"
+"""The build context of the patched image."""
 DEMO: Final = ROOT / "applications/demo"
 DEMO_APPLICATION: Final = ("demo-hello-1.0.0.jar", "blueprint.toml")
 """The demo's built files, which can be deployed without Java or Maven."""

@@ -30,6 +30,7 @@ COMMANDS = {
     "doctor": "Check the prerequisites for a deployment.",
     "requirements": "Print the IAM roles and security groups that Fargate needs.",
     "app": "Deploy, list, back up and delete applications.",
+    "image": "Build and push container images.",
     "key": "Print or rotate the API keys of a cluster.",
     "status": "Check the health of a cluster.",
     "logs": "Print node logs and cluster events.",

@@ -22,6 +22,7 @@ from aether_infra.config.keys import Key, Table, key, keys_of
 from aether_infra.config.lifecycle import Expiry
 from aether_infra.config.node import OBJECT_NAME, format_memory, parse_cpu, parse_memory
 from aether_infra.config.problems import join_words, show, suggest
+from aether_infra.config.registry_login import RegistryLogin
 from aether_infra.config.shared_tables import SharedTables
 from aether_infra.errors import Problem
 from aether_infra.wording import KeyName, Text
@@ -52,8 +53,8 @@ class CloudSection(Table):
     """Paths in the `diagrams` package of the icons for the cloud, its compute types and its services."""
     credentials: ClassVar[str]
     """How to give Terraform the cloud's credentials, as a hint for messages."""
-    registry_login: ClassVar[str] = ""
-    """Shell command that logs Docker in to the registry at `$host`; empty if there is none."""
+    registry_login: ClassVar[RegistryLogin | None] = None
+    """How Docker logs in to the cloud's registry. If it has a command, `remote/access.py` needs `registry_cli`."""
     certificate_keys: ClassVar[Mapping[str, str]] = {}
     """The key for the load balancer's certificate, by compute type."""
     encrypts_management: ClassVar[bool] = False

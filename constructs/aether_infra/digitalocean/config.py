@@ -15,6 +15,7 @@ from aether_infra.config.checks import list_of, network, number, string
 from aether_infra.config.cloud import HOST_NAME, MaintenanceConfig
 from aether_infra.config.keys import defaults_of, for_constructs, key, rule, warning
 from aether_infra.config.problems import join_words, show
+from aether_infra.config.registry_login import RegistryLogin
 from aether_infra.config.section import CloudSection
 from aether_infra.digitalocean.lifecycle import LIFECYCLE, NEWEST_VERSION
 from aether_infra.errors import Problem
@@ -72,7 +73,7 @@ class DigitaloceanConfig(CloudSection):
     lifecycle: ClassVar = LIFECYCLE
     machine_type_key: ClassVar = "droplet_size"
     credentials: ClassVar = "set DIGITALOCEAN_ACCESS_TOKEN in the environment"
-    registry_login: ClassVar = "doctl registry login --expiry-seconds 3600"
+    registry_login: ClassVar = RegistryLogin(command="doctl registry login --expiry-seconds 3600")
     certificate_keys: ClassVar = dict.fromkeys(("doks", "vm"), "certificate_name")
     unsupported_keys: ClassVar = {"cloud.shutdown.dns_ttl_seconds": "doks vm"}
     replacements: ClassVar = {

@@ -21,7 +21,7 @@ def create_scripts(
         "CLOUD": cloud_title,
         "CREDENTIALS": f"{section.credentials[0].upper()}{section.credentials[1:]}",
         "DIRECTORY": directory_name,
-        "LOGIN": section.registry_login,
+        "LOGIN": section.registry_login.script if section.registry_login else "",
         "PROTECT": "true" if section.config.cloud.protect else "false",
         "REGISTRY": registry,
     }

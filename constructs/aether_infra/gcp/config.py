@@ -23,6 +23,7 @@ from aether_infra.config.keys import (
     warning,
 )
 from aether_infra.config.problems import join_path, join_words, show
+from aether_infra.config.registry_login import RegistryLogin
 from aether_infra.config.section import Architecture, CloudSection
 from aether_infra.errors import Problem
 from aether_infra.gcp import machine_types
@@ -122,9 +123,8 @@ class GcpConfig(CloudSection):
     machine_type_key: ClassVar = "machine_type"
     unique_names: ClassVar = ("artifact_repository",)
     credentials: ClassVar = "run gcloud auth application-default login, or set GOOGLE_APPLICATION_CREDENTIALS"
-    registry_login: ClassVar = (
-        "gcloud auth print-access-token |\n"
-        '    docker login --username oauth2accesstoken --password-stdin "https://$host"'
+    registry_login: ClassVar = RegistryLogin(
+        command="gcloud auth print-access-token", user="oauth2accesstoken"
     )
     certificate_keys: ClassVar = dict.fromkeys(("gke", "vm"), "certificate")
     unsupported_keys: ClassVar = {

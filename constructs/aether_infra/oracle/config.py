@@ -13,6 +13,7 @@ from aether_infra.cluster.networks import is_private
 from aether_infra.config.checks import Check, choice, list_of, network, number, string
 from aether_infra.config.keys import defaults_of, for_constructs, key, keys_that_configure, rule, warning
 from aether_infra.config.node import OBJECT_NAME
+from aether_infra.config.registry_login import RegistryLogin
 from aether_infra.config.section import Architecture, CloudSection
 from aether_infra.errors import Problem
 from aether_infra.kubernetes.allocatable import pod_memory_mib, pod_millicores
@@ -102,7 +103,7 @@ class OracleConfig(CloudSection):
     machine_type_key: ClassVar = "shape"
     credentials: ClassVar = "write ~/.oci/config with oci setup config"
     lifecycle: ClassVar = LIFECYCLE
-    registry_login: ClassVar = 'docker login "$host" # as NAMESPACE/USER, with an auth token'
+    registry_login: ClassVar = RegistryLogin(hint="as NAMESPACE/USER, with an auth token")
     certificate_keys: ClassVar = {"oke": "tls_secret", "vm": "certificate_id"}
     encrypts_management: ClassVar = True
     unsupported_keys: ClassVar = {

@@ -29,7 +29,7 @@ AETHER_INFRA = f"""\
 #!/bin/sh
 case $1 in
     # These commands need a cluster.
-    app | deploy | destroy | key | logs | node | restart | serve | status | tunnel) set -- "$@" --help ;;
+    app | deploy | destroy | image | key | logs | node | restart | serve | status | tunnel) set -- "$@" --help ;;
     dev) set -- "$@" --help ;; # tests/integration/dev/ runs it.
     install-cdktf) set -- "$@" --help ;; # test_installation.py runs it.
     init) set -- "$@" --force ;; # aether.toml already exists.

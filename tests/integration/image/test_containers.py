@@ -7,12 +7,13 @@ import re
 import shutil
 import subprocess
 import sys
+import tomllib
 from collections.abc import Callable
 from functools import cache
 
 import empty_clouds
 import pytest
-from guests.builder import Builder
+from guests.builder import CLI, RELEASED_IMAGE, Builder
 from guests.fargate import Task
 from guests.guest import NEEDS_GUESTS, Guest
 from guests.node_image import NODE_JAR, push_node_image
@@ -27,6 +28,7 @@ from aether_infra.digitalocean.constructs.manager import TOKEN as TOKEN_FILE
 pytestmark = [pytest.mark.emulated, pytest.mark.real, NEEDS_GUESTS, pytest.mark.timeout(3600)]
 
 PUBLIC = REGISTRIES["digitalocean"]
+REPOSITORY = f"{REGISTRIES['aws']}/shop-node"
 ADMIN_KEY = KEYS["AETHER_API_KEYS"].partition(":")[0]
 CONFIG = f"""
 cluster.name = "{CLUSTER}"
@@ -115,12 +117,67 @@ def test_fargate_runs_a_node_and_the_manager(builder: Builder) -> None:
     assert manager.stop() == 0
 
 
+def push_image(guest: Guest, arguments: str = "") -> subprocess.CompletedProcess[str]:
+    return guest.attempt(f"cd /share/project; {CLI} image push {arguments}", 10 * TIMEOUT_SECONDS)
+
+
+@cache
+def push_patched_image(builder: Builder) -> str:
+    """Run `image push` from a wheel in the guest, for a cluster on AWS, and return what it prints."""
+    builder.install_cli()
+    builder.publish_node_bases(NODE_JAR)
+    project = builder.guest.share / "project"
+    project.mkdir()
+    config = f'cluster.name = "{CLUSTER}"\ncloud.image = "{RELEASED_IMAGE}"\n[cloud.aws]\n'
+    (project / "aether.toml").write_text(config, "utf-8")
+    (project / "arm.toml").write_text(f'{config}architecture = "arm64"\n', "utf-8")
+    state = {
+        "outputs": {"registry_url": {"value": REPOSITORY}},
+        "resources": [
+            {
+                "mode": "managed",
+                "type": "aws_ecr_repository",
+                "instances": [{"attributes": {"name": "shop-node"}}],
+            }
+        ],
+    }
+    (project / f"terraform.{CLUSTER}-aws.tfstate").write_text(json.dumps(state), "utf-8")
+    done = push_image(builder.guest)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+@pytest.mark.weekly
+@pytest.mark.skipif(not NODE_JAR, reason="AETHER_NODE_JAR is not set: no real nodes")
+def test_image_push_logs_in_and_its_image_starts_a_node(builder: Builder) -> None:
+    guest = builder.guest
+    printed = push_patched_image(builder)
+    image = tomllib.loads(printed)["cloud"]["image"]
+    assert re.fullmatch(rf"{REPOSITORY}@sha256:\w{{64}}", image)
+
+    guest.run(f"docker logout {REGISTRIES['aws']}")
+    assert "no basic auth credentials" in guest.attempt(f"docker pull {image}").stderr
+    assert push_image(guest, image).stdout == printed
+    assert "is for linux/" in push_image(guest, f"-c arm.toml {image}").stderr
+    if "linux/arm64" not in guest.run("docker buildx ls"):
+        assert "no emulator for linux/arm64" in push_image(guest, "-c arm.toml").stderr
+
+    guest.run(f"docker rmi --force $(docker images --quiet {REPOSITORY} | sort -u); docker pull {image}")
+    node = Task(guest, synthesize("aws", image=image), "node-1")
+    node.start()
+    node.wait_until_healthy()
+    assert "UP" in guest.wait_until(f"curl -sSf -m 60 http://{node.address}:8080/health/live")
+    assert guest.run("docker exec node-1 jar tf /app/aether-node.jar org/postgresql/Driver.class")
+    assert node.stop() in {0, 143}
+    guest.run("rm -r /efs/node-1")
+
+
 @pytest.mark.weekly
 @pytest.mark.skipif(not NODE_JAR, reason="AETHER_NODE_JAR is not set: no real nodes")
 def test_the_patched_image_serves_the_demo_on_fargate_also_with_new_tasks(builder: Builder) -> None:
     guest = builder.guest
-    builder.build_node(NODE_JAR, "my-node:1.0.0-alpha")
-    stack = synthesize("aws", "cpu = 512\nmemory_mib = 1024", image="my-node:1.0.0-alpha", limit=32)
+    image = tomllib.loads(push_patched_image(builder))["cloud"]["image"]
+    stack = synthesize("aws", "cpu = 512\nmemory_mib = 1024", image=image, limit=32)
     tasks = [Task(guest, stack, f"node-{number}") for number in (1, 2, 3)]
 
     def start_cluster(*, in_order: bool) -> None:

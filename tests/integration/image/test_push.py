@@ -37,7 +37,7 @@ pytestmark = [NEEDS_GUESTS, pytest.mark.weekly, pytest.mark.timeout(3600)]
 
 LOG_IN = f"echo {TOKEN} | docker login --username user --password-stdin"
 CLIS = {
-    "az": f'[ "$1 $2 $3" = "acr login --name" ] && {LOG_IN} "$4.azurecr.test"',
+    "az": f'[ "$1 $2 $3 $4 $5" = "acr login --name aethernodes55b781c1ef --expose-token" ] && echo {TOKEN}',
     "doctl": f'[ "$1 $2" = "registry login" ] && {LOG_IN} registry.digitalocean.com',
     "gcloud": f'[ "$*" = "auth print-access-token" ] && echo {TOKEN}',
 }

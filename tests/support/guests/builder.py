@@ -12,6 +12,7 @@ from functools import cached_property
 from pathlib import Path
 
 from servers import TIMEOUT_SECONDS
+from vm_services import REGISTRIES
 
 from aether_infra.cluster.releases import DEFAULT_IMAGE
 from configs import ROOT
@@ -21,7 +22,11 @@ from guests.network import Network
 from guests.seeds import Seed
 
 PYTHON_VERSION = "3.13"
-FILES = "http://127.0.0.1:8000"
+FILES = f"http://{Seed().address}:8000"
+MIRROR = REGISTRIES["digitalocean"]
+"""The registry that needs no login. It stands for Docker Hub and for GitHub's registry."""
+RELEASED_IMAGE = DEFAULT_IMAGE.replace("ghcr.io", MIRROR)
+CLI = "/opt/aether-infra/bin/aether-infra"
 ONLY_ON_VMS = (
     "dev/*",
     "opt/*",
@@ -41,7 +46,7 @@ RUN echo 'deb [trusted=yes] {FILES}/srv/packages ./' >/etc/apt/sources.list
 
 FROM debian AS python
 RUN apt-get update && apt-get install --yes python3-venv && ln -s python{PYTHON_VERSION} /usr/bin/python
-ENV PIP_COMPILE=0 PIP_NO_INDEX=1 PIP_FIND_LINKS={FILES}/share/wheels/
+ENV PIP_COMPILE=0 PIP_NO_INDEX=1 PIP_TRUSTED_HOST={Seed().address} PIP_FIND_LINKS={FILES}/share/wheels/
 
 FROM debian AS temurin
 COPY java /opt/java/openjdk
@@ -65,14 +70,12 @@ class Builder:
         self.network = network
         self.guest = network.add_guest(Seed(packages=("docker", "docker-buildx")))
         self.guest.boot()
-        self.guest.run("systemd-run python3 -m http.server --bind 127.0.0.1 --directory /")
+        self.guest.run(f"systemd-run python3 -m http.server --bind {self.guest.seed.address} --directory /")
         self.guest.wait_until(f"test -e /run/cloud-init/result.json; docker version; curl -sSf {FILES}")
 
     def build_manager(self, extra: str, image: str) -> None:
         """Build the manager's image, as the manual describes."""
-        shutil.copytree(
-            download_wheels(extra, PYTHON_VERSION), self.guest.share / "wheels", dirs_exist_ok=True
-        )
+        self._share_wheels(extra)
         self._build_base("python", f"python:{PYTHON_VERSION}-slim")
         self.guest.run(self.manager_command(extra, image))
 
@@ -80,8 +83,19 @@ class Builder:
         options = f"--file images/manager/Dockerfile --build-arg EXTRA={extra} --tag {image}"
         return f"cd {self._checkout}; {BUILD} {options} ."
 
-    def build_node(self, node_jar: str, image: str) -> None:
-        """Build the patched image of a node, with the host's JDK and Maven in the base images."""
+    def install_cli(self) -> None:
+        """Build a wheel of this package, and install it as `CLI`."""
+        self._share_wheels("runtime-aws")  # These include the CLI's own dependencies.
+        self.guest.run(f"""
+            apt-get install --yes python3-venv
+            python3 -m venv /opt/aether-infra
+            export PIP_COMPILE=0 PIP_NO_INDEX=1 PIP_FIND_LINKS=/share/wheels
+            /opt/aether-infra/bin/pip wheel --no-deps --wheel-dir /root/wheel {self._checkout}
+            /opt/aether-infra/bin/pip install /root/wheel/*.whl
+        """)
+
+    def publish_node_bases(self, node_jar: str) -> None:
+        """Let Docker pull what the patched image is built from. The base images have the host's JDK and Maven."""
         shutil.copytree(download_libraries(node_jar), self.guest.share / "maven")
         shutil.copy(node_jar, self._bases / "aether-node.jar")
         for name, executable in {"java": "java", "maven": "mvn"}.items():
@@ -89,10 +103,22 @@ class Builder:
             shutil.copytree(
                 home, self._bases / name, ignore=shutil.ignore_patterns("src.zip", "settings.xml")
             )
-        self._build_base("temurin", "eclipse-temurin:25-noble")
-        self._build_base("maven", "maven:3-eclipse-temurin-25")
-        self._build_base("aether", DEFAULT_IMAGE)
-        self.guest.run(f"{BUILD} --tag {image} {self._checkout}/images/node-image")
+        images = {
+            "temurin": f"{MIRROR}/library/eclipse-temurin:25-noble",
+            "maven": f"{MIRROR}/library/maven:3-eclipse-temurin-25",
+            "aether": RELEASED_IMAGE,
+        }
+        self.guest.run(f"""
+            echo '{{"registry-mirrors": ["https://{MIRROR}"]}}' >/etc/docker/daemon.json
+            systemctl restart docker
+        """)
+        for stage, image in images.items():
+            self._build_base(stage, image)
+            self.guest.run(f"docker push {image}")
+
+    def _share_wheels(self, extra: str) -> None:
+        wheels = download_wheels(extra, PYTHON_VERSION)
+        shutil.copytree(wheels, self.guest.share / "wheels", dirs_exist_ok=True)
 
     def _build_base(self, stage: str, image: str) -> None:
         self.guest.run(f"{BUILD} --target {stage} --tag {image} /share/{self._bases.name}")

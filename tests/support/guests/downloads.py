@@ -64,7 +64,7 @@ def download_libraries(node_jar: str) -> Path:
         for path in list(directory.rglob("maven-metadata-*.xml*")):
             path.rename(path.with_name(re.sub(r"metadata-.*\.xml", "metadata.xml", path.name)))
 
-    return _cache("".join(path.read_text() for path in sorted(recipe.iterdir())), download)
+    return _cache("".join(path.read_text() for path in sorted(recipe.glob("*.*"))), download)
 
 
 def _expand(extra: str) -> Iterator[str]:

@@ -10,7 +10,7 @@ from functools import partial
 from time import sleep
 from typing import Final
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from aether_infra.aws.remote.cli import ARN_ACCOUNT, SESSION_PLUGIN, AwsCli
 from aether_infra.aws.remote.ec2 import InstanceRestarter, Instances, ManagerInstances, run_command
@@ -22,7 +22,14 @@ from aether_infra.kubernetes.remote import access as kubernetes
 from aether_infra.kubernetes.remote.api import ManagedKubernetes
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import DeployedCluster, WrongClusterError
-from aether_infra.remote.executables import AccessError, ExecutableError, Tunnel, private_file, waiting
+from aether_infra.remote.executables import (
+    AccessError,
+    Executable,
+    ExecutableError,
+    Tunnel,
+    private_file,
+    waiting,
+)
 from aether_infra.remote.identity import Identity
 from aether_infra.remote.keys import KeyStore
 from aether_infra.remote.lock import LOCK, LockStore
@@ -56,6 +63,11 @@ def create_access(cluster: DeployedCluster) -> ClusterAccess:
             aws, Instances(aws, tasks), restarter, ManagerInstances(aws, ManagerTasks(aws, tasks))
         )
     return _assemble(aws, tasks, TaskRestarter(aws, tasks), ManagerTasks(aws, tasks))
+
+
+def registry_cli(cluster: DeployedCluster) -> Executable:
+    """Return the CLI that logs in to the registry. It has the cluster's role, but the login names the region."""
+    return evolve(AwsCli(cluster).executable(), options=())
 
 
 def _assemble(

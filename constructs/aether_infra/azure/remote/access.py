@@ -64,6 +64,11 @@ def azure_cli(cluster: DeployedCluster) -> Executable:
     return AZ.bind("--subscription", _subscription(cluster))
 
 
+def registry_cli(cluster: DeployedCluster) -> Executable:
+    """Return the CLI that logs in to the registry."""
+    return azure_cli(cluster)
+
+
 def _subscription(cluster: DeployedCluster) -> str:
     configured = cluster.section.account if cluster.section else None
     return match_scope(cluster, "subscription", configured, "/subscriptions/([^/]+)/")

@@ -88,6 +88,11 @@ def doctl_cli() -> Executable:
     return DOCTL.bind(DIGITALOCEAN_ACCESS_TOKEN=token, DIGITALOCEAN_CONTEXT="default") if token else DOCTL
 
 
+def registry_cli(_cluster: DeployedCluster) -> Executable:
+    """Return the CLI that logs in to the registry."""
+    return doctl_cli()
+
+
 def _write_kubeconfig(cluster: DeployedCluster, file: str) -> None:
     """Unlike its name, the Kubernetes cluster's ID is unique across accounts."""
     id_ = cluster.require("digitalocean_kubernetes_cluster")["id"]

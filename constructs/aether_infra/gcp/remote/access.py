@@ -67,6 +67,11 @@ def gcloud_cli(cluster: DeployedCluster) -> Executable:
     return GCLOUD.bind(f"--project={_project(cluster)}")
 
 
+def registry_cli(cluster: DeployedCluster) -> Executable:
+    """Return the CLI that logs in to the registry."""
+    return gcloud_cli(cluster)
+
+
 def _project(cluster: DeployedCluster) -> str:
     configured = cluster.section.account if cluster.section else None
     return match_scope(cluster, "project", configured, "projects/([^/]+)/")
