@@ -3,40 +3,19 @@
 from __future__ import annotations
 
 import re
-import sys
-from pathlib import Path
 from typing import Any
 
 from aether_infra import __version__
 
-sys.path.append(str(Path(__file__).parent))  # for api_reference.py
-
 project = "Aether Infra"
 version = release = __version__
-extensions = [
-    "api_reference",
-    "myst_parser",
-    "sphinx.ext.autodoc",
-    "sphinx.ext.napoleon",
-    "sphinx_click",
-    "sphinx_copybutton",
-]
+extensions = ["myst_parser", "sphinx_click", "sphinx_copybutton"]
 exclude_patterns = ["_build"]
 nitpicky = True
 smartquotes = False  # Smart quotes would turn `--option` into a dash.
 
 myst_heading_anchors = 3
-
-autodoc_default_options = {
-    "members": True,
-    "inherited-members": "BaseException, Construct, Table, TerraformProvider, TerraformResource, TerraformElement",
-    "no-value": True,
-}
-autodoc_typehints_format = "short"
-napoleon_use_ivar = True  # Attributes become one list, like the arguments.
-default_role = "code"
-nitpick_ignore_regex = [("py:.*", ".*")]  # Types from other packages have no page here.
-python_maximum_signature_line_length = 100
+default_role = "code"  # for the backticks in the commands' help
 
 html_theme = "furo"
 html_title = f"Aether Infra {version}"

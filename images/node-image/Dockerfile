@@ -1,8 +1,6 @@
 # A released Aether node with a current JDK, the current Netty 4.2 and PostgreSQL's JDBC driver.
 #
-#   docker build --platform linux/amd64 --pull --no-cache --tag my-node:1.0.0 "$(aether-infra docs --path node-image)"
-#
-# `aether-infra docs image` explains the arguments, and how to deploy the image.
+# `aether-infra image push` builds it. `aether-infra docs image` explains the arguments.
 
 ARG AETHER_IMAGE=ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha
 FROM ${AETHER_IMAGE} AS release

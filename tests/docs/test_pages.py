@@ -44,10 +44,8 @@ def test_settings_are_valid(page: Path) -> None:
 
 
 @pytest.mark.parametrize("name", PACKAGES)
-def test_reference_and_type_stubs_list_every_public_name(name: str) -> None:
-    page = ROOT / "docs/reference" / f"{name.replace('aether_infra', 'constructs').replace('.', '/')}.md"
-    text, package = page.read_text("utf-8").split(f"currentmodule:: {name}\n")[1], import_module(name)
-    assert sorted(re.findall(r"(?m)^\.\. \S+:: (\w+)", text)) == sorted(package.__all__)
+def test_type_stubs_list_every_public_name(name: str) -> None:
+    package = import_module(name)
     assert sorted(re.findall(r"(\w+) as \1", inspect.getsource(package))) == sorted(package.__all__)
 
 

@@ -55,7 +55,7 @@ def list_programs(page: Path) -> list[str]:
     for block in blocks(page, "python"):
         if block in (app := (ROOT / "apps/team_stack.py").read_text("utf-8")):
             programs.append(app)
-        elif SYNTH in block or not programs:
+        elif SYNTH in block or "def test_" in block or not programs:
             programs.append(block)
         else:
             programs[-1] = programs[-1].removesuffix(SYNTH) + block + SYNTH
@@ -73,6 +73,14 @@ def test_first_example_with_its_additions(tmp_path: Path) -> None:
     assert sum("awsfirelens" in str(each) for each in resources["aws_ecs_task_definition"].values()) == 3
     assert [each["priority"] for each in resources["aws_lb_listener_rule"].values()] == [40]
     assert sum(each["from"].startswith("aws_ecs_service.reports_") for each in stack["moved"]) == 3
+
+
+def test_unit_test_example(tmp_path: Path) -> None:
+    [source] = [each for each in blocks(ROOT / "docs/how-to/own-stack.md", "python") if "def test_" in each]
+    (tmp_path / "test_stack.py").write_text(source, "utf-8")
+    command = [sys.executable, "-m", "pytest", "-W", "error::pytest.PytestWarning"]
+    environment = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    subprocess.run(command, cwd=tmp_path, env=environment, timeout=300, check=True)
 
 
 @pytest.mark.timeout(1800)
