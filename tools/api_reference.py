@@ -6,6 +6,8 @@ The reference states everything once. A class refers to its base for what it inh
 `aether.toml`, or an argument of another class, is only named.
 """
 
+# ruff: noqa: INP001 - a script, not a package
+
 from __future__ import annotations
 
 import ast
@@ -34,15 +36,16 @@ NOTICE: Final = (
     "<!-- Generated from the docstrings in the code by `python tools/api_reference.py`. Do not edit. -->"
 )
 INTRODUCTION: Final = """\
-This is the API reference for [your own stack](../how-to/own-stack.md). Import the names on this page from `aether_infra`.
-Each cloud has its own page: {pages}.
+This is the API reference for [your own stack](../how-to/own-stack.md). Import the names on this page from
+`aether_infra`. Each cloud has its own page: {pages}.
 
 Every construct takes two positional arguments: `scope`, the parent stack or construct, and `id_`, an ID that is unique
-in that scope. Its other arguments are keywords. Python's `help` and your editor show the whole docstring of each name.
+in that scope. The lists below show its other arguments, with their defaults. Python's `help` and your editor show the
+whole docstring of each class and member.
 
-**The names in this reference are public**, with their arguments and attributes. The [generated bindings](../how-to/bindings.md) are
-public too, and so is `aether_infra.synth.main`, which `cdktf.json` can run. The changelog has an upgrade step for each public name
-that changes. Everything else in the package is private, and can change in any version."""
+**The names in this reference are public**, with their arguments and attributes. So are the
+[generated bindings](../how-to/bindings.md), and `aether_infra.synth.main`, which `cdktf.json` can run. The changelog
+has an upgrade step for each public name that changes. Everything else is private, and can change in any version."""
 INTERNAL: Final = """
 add_optional add_protection aether_cluster allows_other_keys check_command claim_name cloud_config core_metrics dialect
 every_table every_value expiry_warnings find_statements fqn has_key instance_arguments joined_command log_filter
