@@ -39,6 +39,7 @@ class Part:
     version: str
     descriptor: str = SUBSCRIBES
     calls: str = ""
+    is_broken: bool = False
 
 
 @frozen
@@ -52,21 +53,34 @@ class Builder:
         return cls(directory)
 
     def build(
-        self, version: str, parts: Mapping[str, Part], *, name: str = "club", build: str = ""
+        self,
+        version: str,
+        parts: Mapping[str, Part],
+        *,
+        name: str = "club",
+        build: str = "",
+        group: str = "com.example",
     ) -> list[Path]:
         """Return the arguments of `app deploy`, with the blueprint first. `build` changes the content of each JAR."""
-        artifacts = {each: f"com.example:club-{each}:{part.version}" for each, part in parts.items()}
+        artifacts = {each: f"{group}:club-{each}:{part.version}" for each, part in parts.items()}
         blueprint = Blueprint(f"com.example:{name}:{version}", {}, {})
         files = [self.directory / f"{name}.jar"]
         files[0].write_bytes(blueprint.with_slices(dict.fromkeys(artifacts.values(), 1)).jar)
         for each, part in parts.items():
             files.append(self.directory / f"club-{each}.jar")
             called = artifacts.get(part.calls, "")
-            content = self._describe(each, part, artifacts[each], called) | self._copy_classes(each, called)
+            classes = self._copy_classes(each, part.version, called)
+            if part.is_broken:
+                classes[f"club/{each}/ClubFactory$Instance.class"] = b"broken"
+            content = self._describe(each, part, artifacts[each], called) | classes
             with zipfile.ZipFile(files[-1], "w") as jar:
                 for path, data in (content | {"build": build}).items():
                     jar.writestr(path, data)
         return files
+
+    def gate_of(self, name: str) -> Path:
+        """The file that keeps a slice from starting while it exists."""
+        return self.directory / f"{name}.gate"
 
     def _describe(self, name: str, part: Part, artifact: str, called: str) -> dict[str, str]:
         factory = f"club.{name}.ClubFactory"
@@ -80,13 +94,14 @@ class Builder:
             files[router] = f"club.{name}.ClubRoutes"
         return files
 
-    def _copy_classes(self, name: str, called: str) -> dict[str, bytes]:
+    def _copy_classes(self, name: str, version: str, called: str) -> dict[str, bytes]:
         assert len(name) == len(PACKAGE)
         classes = self.directory / "club-classes"
+        values = {"NAME": name, "VERSION": version, "CALLED": called, "GATE": str(self.gate_of(name))}
         files = {}
         for file in classes.rglob("*.class"):
             content = file.read_bytes().replace(PACKAGE.encode(), name.encode())
-            for placeholder, value in {"NAME": name, "CALLED": called}.items():
+            for placeholder, value in values.items():
                 content = content.replace(_encode_constant(placeholder), _encode_constant(value))
             files[file.relative_to(classes).as_posix().replace(PACKAGE, name)] = content
         return files

@@ -72,7 +72,7 @@ class Ledger:
 
     def was_replacing(self, version: Version) -> bool:
         """Whether an earlier command was interrupted while it started a version."""
-        return self.state.applied == f"{REPLACING} {version.id}"
+        return self.state.applied.split()[:2] == [REPLACING, version.id]
 
     def check_writable(self) -> None:
         """Raise a CommandError unless a quorum of the core nodes can save a change."""
@@ -95,7 +95,7 @@ class Ledger:
 
     def mark_replacing(self, version: Version) -> None:
         """Announce that the instances of an application may run JARs other than the recorded ones."""
-        self._mark(f"{REPLACING} {version.id}")
+        self._mark(" ".join([REPLACING, version.id, *version.slices]))
 
     def mark_unapplied(self) -> None:
         """Announce that instances may be missing or left over, but that none needs a restart."""

@@ -1,4 +1,4 @@
-"""Subscribers start before their publishers, and get a temporary copy only where no event can arrive twice."""
+"""Subscribers start before their publishers, and the nodes know all slices of a version before it starts."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ import io
 import zipfile
 from collections.abc import Sequence
 from graphlib import TopologicalSorter
+from itertools import groupby
 
 import pytest
-import simulated_worker
 from attrs import evolve
 from deployment_scenario import SHOP, Scenario, deploy
 from hypothesis import given, settings
@@ -21,7 +21,6 @@ from aether_infra.cluster.jvm_report import format_repaired
 
 REPORT = format_repaired(1536)
 OFF = "[repairs=off heap=1536]"
-NO_COPY = "No temporary copy can serve them"
 PLAIN = {"orders": {"publishes": "a"}, "mailer": {"subscribes": "a"}}
 CALLING = {**PLAIN, "mailer": {"subscribes": "a", "calls": ["texts"]}, "texts": {}}
 CALLING_BACK = {**PLAIN, "mailer": {"subscribes": "a", "calls": ["orders"]}}
@@ -188,87 +187,35 @@ def test_a_rollback_orders_a_version_that_an_earlier_release_has_recorded(repair
     assert read_stages(simulation) == {"mailer": 0, "orders": 1}
 
 
-@pytest.mark.parametrize("slices", [PLAIN, CALLING, CALLING_BACK], ids=["same", "new slice", "new call"])
-def test_the_same_subscribers_get_a_copy(repaired, capsys, slices):
+@pytest.mark.parametrize(
+    "slices",
+    [{"orders": PLAIN["orders"], "post": PLAIN["mailer"]}, MIXED, {**PLAIN, "mailer": {"subscribes": "ab"}}],
+    ids=["renamed", "added", "other topic"],
+)
+def test_a_release_that_changes_the_subscribers_does_not_stop_first(repaired, capsys, slices):
     capsys.readouterr()
     assert repaired.run(release(slices)) == "done"
     assert repaired.run(lambda each: each.roll_back(SHOP)) == "done"
-    assert capsys.readouterr().err.count("A temporary copy of the new version serves") == 2
+    assert "warning" not in capsys.readouterr().err
 
 
-def assert_no_copy(scenario, capsys, slices, reason):
-    capsys.readouterr()
-    assert scenario.run(release(slices)) == "done"
-    warning = capsys.readouterr().err.partition("Stopping")[0]
-    assert NO_COPY in warning
-    assert reason in warning
-    assert not [
-        artifact for artifact in scenario.cluster.jars if "copy-" in artifact and ":2.0.0" in artifact
-    ]
-    assert f"aether-infra.copy.{SHOP}" not in scenario.cluster.config
+@pytest.mark.parametrize("start", ["first", "beside", "after a stop"])
+def test_a_late_subscriber_is_announced_until_it_is_recorded(repaired, simulation, start):
+    """`VersionReader.java` reads both keys."""
+    if start == "first":
+        assert repaired.run(lambda each: each.delete(SHOP)) == "done"
+    cluster = repaired.cluster
+    sources = []
 
+    def find_source(*_):
+        if f"{SHOP}:2.0.0" in cluster.blueprints:
+            announced = cluster.config["aether-infra.applied"].split()[2:]
+            recorded = f"current {SHOP}:2.0.0 {SHOP}-auditor:2.0.0 " in cluster.config["aether-infra.desired"]
+            sources.append("record" if recorded else sorted(announced))
 
-@pytest.mark.parametrize(
-    ("slices", "changed"),
-    [
-        ({"orders": PLAIN["orders"], "post": PLAIN["mailer"]}, f"{SHOP}-mailer, {SHOP}-post"),
-        ({**PLAIN, "post": PLAIN["mailer"]}, f"{SHOP}-post"),
-        ({**PLAIN, "mailer": {"subscribes": "ab"}}, f"{SHOP}-mailer"),
-    ],
-    ids=["renamed", "added", "other topic"],
-)
-def test_other_subscribers_get_no_copy(repaired, capsys, slices, changed):
-    assert_no_copy(repaired, capsys, slices, f"the subscriptions of {changed} change")
-
-
-@pytest.mark.parametrize(
-    ("key", "value", "node"),
-    [
-        ("archives.node-2", f"0 {OFF}", "node-2"),
-        ("archives.node-2", f"0 {REPORT.replace('service=applied', 'service=failed')}", "node-2"),
-        ("archives.node-2", f"7 {REPORT}", "node-2"),
-        ("worker.worker-1", f"10.0.1.1 failed 1;;;{OFF}", "worker-1"),
-    ],
-    ids=["off", "outdated", "earlier process", "worker"],
-)
-def test_one_node_without_the_repairs_prevents_the_copy(repaired, capsys, key, value, node):
-    repaired.cluster.config[f"aether-infra.{key}"] = value
-    assert_no_copy(repaired, capsys, PLAIN, f"without the repairs on {node}")
-
-
-def test_a_core_node_that_is_down_prevents_the_copy(repaired, simulation, capsys):
-    repaired.cluster.kill("node-3")
-    simulation.sleep(20)
-    assert_no_copy(repaired, capsys, PLAIN, "when node-3 returns")
-
-
-def test_an_interrupted_release_prevents_the_copy(repaired, simulation, monkeypatch, capsys):
-    """Its renamed subscriber runs, although the record does not list it."""
-    monkeypatch.setattr(simulation, "_supervise", lambda *_: None)
-
-    def kill(*_):
-        if repaired.cluster.serving(f"{SHOP}-post:1.3.0"):
-            simulation.kill_cli()
-
-    simulation.before_request = kill
-    renamed = {"orders": PLAIN["orders"], "post": PLAIN["mailer"], "texts": {}}
-    assert repaired.run(release(renamed, "1.3.0")) == "killed"
-    simulation.before_request = lambda *_: None
-    assert_no_copy(repaired, capsys, {**PLAIN, "texts": {}}, "the recorded version is not running")
-
-
-@pytest.mark.parametrize("stop_first", [True, False])
-def test_a_subscriber_that_can_miss_events_is_named(repaired, capsys, stop_first):
-    assert repaired.run(release(MIXED, "1.3.0")) == "done"
-    capsys.readouterr()
-    assert repaired.run(release(MIXED), stop_first=stop_first) == "done"
-    assert (f"{SHOP}-auditor:2.0.0 cannot start before" in capsys.readouterr().err) == stop_first
-
-
-def test_a_first_deployment_names_it_too(repaired, capsys):
-    assert repaired.run(lambda each: each.delete(SHOP)) == "done"
-    assert repaired.run(release(MIXED)) == "done"
-    assert f"{SHOP}-auditor:2.0.0 cannot start before" in capsys.readouterr().err
+    simulation.before_request = find_source
+    assert repaired.run(release(MIXED), stop_first=start == "after a stop") == "done"
+    assert [source for source, _ in groupby(sources)] == [sorted(build(MIXED)), "record"]
 
 
 @pytest.mark.parametrize("slices", [CALLING, CALLING_BACK], ids=["calling", "calling back"])
@@ -289,22 +236,3 @@ def test_a_new_worker_starts_a_calling_subscriber(scenario, simulation, change):
     simulation.sleep(20)
     assert worker.has("serving")
     assert worker.artifacts >= build(CALLING).keys()
-
-
-@pytest.mark.further
-@pytest.mark.parametrize("repairs", ["on", "off"])
-def test_a_worker_uses_the_copy_only_with_its_own_repairs(repaired, simulation, monkeypatch, repairs):
-    """The command does not know a worker whose report has vanished."""
-    load = simulated_worker.load_functions
-    monkeypatch.setattr(simulated_worker, "load_functions", lambda *call, **_: load(*call, repairs=repairs))
-    worker = SimulatedWorker(simulation)
-    simulation.sleep(12)
-    del repaired.cluster.config["aether-infra.worker.worker-1"]
-    worker.is_cut_off = True
-    assert repaired.run(release(PLAIN)) == "done"
-    assert repaired.cluster.config[f"aether-infra.copy.{SHOP}"]
-    worker.is_cut_off = False
-    simulation.sleep(10)
-    has_copy = any("worker-1: starting infra.aether:copy-" in line for line in simulation.log)
-    assert has_copy == (repairs == "on")
-    assert has_copy != any("must leave the load balancer" in line for line in simulation.log)

@@ -2,23 +2,33 @@ import static org.pragmatica.lang.io.TimeSpan.timeSpan;
 
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
+import java.net.URL;
+import java.nio.file.Path;
 import java.util.List;
 import org.pragmatica.aether.artifact.Artifact;
+import org.pragmatica.aether.deployment.node.NodeDeploymentManager.NodeDeploymentState.ActiveNodeDeploymentState;
 import org.pragmatica.aether.endpoint.*;
 import org.pragmatica.aether.invoke.*;
 import org.pragmatica.aether.invoke.InvocationMessage.*;
 import org.pragmatica.aether.node.NodeCodecs;
 import org.pragmatica.aether.resource.TopicConfig;
 import org.pragmatica.aether.slice.*;
+import org.pragmatica.aether.slice.kvstore.*;
 import org.pragmatica.aether.slice.kvstore.AetherKey.*;
 import org.pragmatica.aether.slice.kvstore.AetherValue.*;
+import org.pragmatica.aether.slice.repository.*;
 import org.pragmatica.aether.update.DeploymentManager;
 import org.pragmatica.cluster.state.kvstore.KVCommand;
+import org.pragmatica.cluster.state.kvstore.KVStore;
 import org.pragmatica.cluster.state.kvstore.KVStoreNotification.*;
+import org.pragmatica.config.ConfigService;
 import org.pragmatica.consensus.NodeId;
 import org.pragmatica.consensus.net.ClusterNetwork;
 import org.pragmatica.lang.Option;
+import org.pragmatica.lang.Promise;
+import org.pragmatica.lang.Result;
 import org.pragmatica.lang.Unit;
+import org.pragmatica.messaging.MessageRouter;
 import org.pragmatica.serialization.FrameworkCodecs;
 import org.pragmatica.serialization.SliceCodec;
 
@@ -39,13 +49,13 @@ public final class PublishRemotely {
     private volatile int sent;
 
     @SuppressWarnings("unchecked")
-    void main() {
+    void main(String[] options) throws Exception {
         ClusterNetwork network = fake(ClusterNetwork.class, (_, _, arguments) -> respond((InvokeRequest) arguments[1]));
         var handler = org.pragmatica.aether.invoke.InvocationHandler.invocationHandler(SELF, network);
         var deployments = fake(DeploymentManager.class, (_, _, _) -> Option.none());
         invoker = SliceInvoker.sliceInvoker(
             SELF, network, endpoints, handler, null, null, 10_000, 60_000, deployments, ObservabilityInterceptor.noOp());
-        handler.registerSlice(ORDERS, DefaultSliceBridge.defaultSliceBridge(ORDERS, List::of, codec));
+        startPublisher(handler, Path.of(options[0]).toUri().toURL());
         var context = ProvisioningContext.provisioningContext()
             .withExtension(TopicSubscriptionRegistry.class, subscriptions)
             .withExtension(SliceInvoker.class, invoker);
@@ -64,6 +74,21 @@ public final class PublishRemotely {
         endpoints.unregisterEndpoint(endpoint);
         publish("all_nodes_have_unloaded", "");
         System.exit(0);
+    }
+
+    /** The record lists both slices, but this node only has the JAR of the subscriber. */
+    private void startPublisher(org.pragmatica.aether.invoke.InvocationHandler handler, URL subscriber) throws Exception {
+        ConfigService.setInstance(fake(ConfigService.class, (_, _, _) -> Result.success(new TopicConfig("placed"))));
+        var store = new KVStore<AetherKey, AetherValue>(MessageRouter.mutable(), null, null);
+        String row = ";current com.example:club:1.0.0 %s 3 0 - -";
+        String record = "1" + row.formatted(ORDERS) + row.formatted(MAILER);
+        store.process(new KVCommand.Put<>(ConfigKey.forKey("aether-infra.desired"), ConfigValue.configValue("aether-infra.desired", record)));
+        Repository repository = artifact -> Promise.success(new Location(artifact, subscriber));
+        var slices = SliceStore.sliceStore(null, List.of(repository), null, null, null);
+        var node = new ActiveNodeDeploymentState(SELF, slices, null, codec, null, store, handler, null, null, null, null, null, null);
+        var register = ActiveNodeDeploymentState.class.getDeclaredMethod("registerSliceBridge", Artifact.class, Slice.class);
+        register.setAccessible(true);
+        register.invoke(node, ORDERS, (Slice) List::of);
     }
 
     /** @param error empty for a success, and null for no response */

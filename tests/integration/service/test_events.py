@@ -48,7 +48,8 @@ def test_neither_releases_nor_a_deaf_follower_lose_or_repeat_an_event(scenario, 
     scenario(
         write_guide_stack(tmp_path),
         *map(Stress, ["expect_repairs", "release_events", "publish"]),
-        Stress("release_with_copy", "10"),
+        Stress("release_side_by_side", "9"),
+        Stress("roll_back_events"),
         Stress("expect_no_failure"),
         DEAFEN,
         Stress("expect_each_once"),
@@ -65,18 +66,21 @@ def test_without_the_repairs_a_deaf_follower_loses_events(scenario, tmp_path):
 
 @NEEDS_RELEASE
 def test_the_upgrade_repeats_no_event_and_fails_no_query(scenario, tmp_path):
-    """Releases work with either majority."""
+    """Releases work with either majority: the previous CLI makes its copy, and this one stops first."""
     new = write_guide_stack(tmp_path)
+    use_old_cli = Stress("use_cli", str(tmp_path / "constructs"))
     scenario(
         write_released_stack(tmp_path / "old.json", ARGUMENTS, worker_mode="standalone", **SETTINGS),
-        Stress("use_cli", str(tmp_path / "constructs")),
-        *map(Stress, ["expect_repairs", "release_events", "use_cli", "release_next", "publish"]),
+        use_old_cli,
+        *map(Stress, ["expect_repairs", "release_events", "release_next", "publish"]),
         Step.LOAD,
         Stress("upgrade", f"{new},node-1"),
-        Stress("release_events"),
+        *map(Stress, ["expect_repairs", "release_during_upgrade", "use_cli"]),
         Stress("upgrade", f"{new},node-2"),
-        Stress("release_events"),
+        Stress("release_during_upgrade", "--stop-first"),
         Stress("upgrade", f"{new},node-3,worker"),
-        *map(Stress, ["expect_repairs", "expect_each_once", "release_with_copy", "expect_no_failure"]),
+        *map(Stress, ["expect_repairs", "expect_each_once", "release_side_by_side", "expect_no_failure"]),
+        use_old_cli,
+        *map(Stress, ["release_events", "expect_each_once"]),
         Step.COUNT,
     )

@@ -1,7 +1,9 @@
 package club.sample;
 
 import club.shared.Placed;
+import java.io.File;
 import java.util.List;
+import java.util.concurrent.locks.LockSupport;
 import org.pragmatica.aether.slice.*;
 import org.pragmatica.lang.Functions.Fn1;
 import org.pragmatica.lang.Promise;
@@ -36,7 +38,7 @@ public final class ClubFactory {
 
         private Promise<Unit> handle(Placed event) {
             return callee.apply(event).flatMap(_ -> {
-                System.out.println(String.join(" ", "received by", "NAME", event.id()));
+                System.out.println(String.join(" ", "received by", "NAME", event.id(), "VERSION"));
                 return event.id().equals("fail") ? Causes.cause("out of stock").promise() : Promise.unitPromise();
             });
         }
@@ -47,8 +49,18 @@ public final class ClubFactory {
         String called = "CALLED";
         Fn1<Promise<Placed>, Placed> callee =
             called.isEmpty() ? Promise::success : context.invoker().methodHandle(called, "find", PLACED, PLACED).unwrap()::invoke;
-        return context.resources()
-            .provide(Publisher.class, "messaging.placed", ProvisioningContext.provisioningContext())
+        return passGate()
+            .flatMap(_ -> context.resources().provide(Publisher.class, "messaging.placed", ProvisioningContext.provisioningContext()))
             .map(events -> new Instance(events, callee));
+    }
+
+    /** A test delays the start for as long as a file exists. */
+    private static Promise<Unit> passGate() {
+        return Promise.promise(passed -> {
+            while (new File("GATE").exists()) {
+                LockSupport.parkNanos(50_000_000);
+            }
+            passed.succeed(Unit.unit());
+        });
     }
 }

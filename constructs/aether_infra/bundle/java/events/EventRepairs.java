@@ -6,13 +6,10 @@ import repairs.Patcher;
 public final class EventRepairs {
     private static final String AETHER = "org/pragmatica/aether/";
     private static final String NODE = AETHER + "deployment/node/NodeDeploymentManager$NodeDeploymentState$ActiveNodeDeploymentState";
-    private static final String REGISTRY = AETHER + "endpoint/TopicSubscriptionRegistry$1topicSubscriptionRegistry";
 
     public static void prepare(Patcher patcher) {
         patcher.redirect(AETHER + "invoke/PublisherFactory", "Result.async", 1, "events/Topic.provide");
-        patcher.redirect(NODE, "InvocationHandler.registerSlice", 1, "events/Topic.register");
-        patcher.redirect(AETHER + "slice/dependency/DependencyResolver", "SliceManifest.read", 2, "events/RecordedSubscribers.readJar");
-        patcher.redirect(REGISTRY, "Map.remove", 1, "events/Topic.remove");
+        patcher.redirect(NODE, "InvocationHandler.registerSlice", 1, "events/Slices.register");
         patcher.redirect(AETHER + "deployment/cluster/BlueprintServiceInstance", "PubSubValidator.validate", 1, "events/Topic.acceptStage");
     }
 }

@@ -41,7 +41,7 @@ public final class Versions {
     private static boolean isAnnounced(Active leader, BlueprintId id) {
         String name = id.artifact().asString();
         return leader.topologyManager().clusterSize() == 1
-            || readKey(leader, protocol.Protocol.KEY_APPLIED).equals("replacing ".concat(name))
+            || readKey(leader, protocol.Protocol.KEY_APPLIED).concat(" ").startsWith("replacing " + name + " ")
             || readKey(leader, protocol.Protocol.KEY_DESIRED).contains(";current ".concat(name).concat(" "));
     }
 
