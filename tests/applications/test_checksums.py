@@ -12,7 +12,6 @@ import pytest
 
 from aether_infra.applications.jars import Blueprint
 from aether_infra.applications.repository import checksum
-from aether_infra.applications.temporary_copy import build_placeholder
 
 SLICE = "org.example:cart:1.0.0"
 
@@ -25,7 +24,3 @@ def _platform(request, monkeypatch):
 def test_a_blueprint():
     blueprint = Blueprint("org.example:till:1.0.0", {}, {"schema/V1__é.sql": b"select 1;\n"})
     assert checksum(blueprint.with_slices({SLICE: 3}, 3).jar) == "459ca8239992b5fe360027e7e28fc4050f3be26d"
-
-
-def test_a_placeholder():
-    assert checksum(build_placeholder(SLICE)) == "d4eb6da43260d44bb80b8149cc18e43c77f4c8a5"

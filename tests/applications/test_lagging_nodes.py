@@ -199,16 +199,15 @@ def test_a_lost_lock_is_not_written_again(cluster: Cluster, seconds: int, change
         assert cluster.config == before
 
 
-def test_the_lock_states_its_lifetime_and_the_copy(cluster: Cluster) -> None:
+def test_the_lock_states_its_lifetime(cluster: Cluster) -> None:
     with lock.ApplicationLock(cluster.connect(), lock.SERVING_EXPIRY_SECONDS) as held:
         [key] = cluster.config
         assert cluster.config[key].split()[2:] == ["30"]
         held.shorten()
         assert cluster.config[key].split()[2:] == ["10"]
         held.lengthen()
-        held.require_copy("copy-abcdef")
         held.renew()
-        assert cluster.config[key].split()[2:] == ["30", "copy-abcdef"]
+        assert cluster.config[key].split()[2:] == ["30"]
 
 
 @pytest.mark.parametrize(("delay", "lifetime"), [(1, 10), (6, 18), (40, 60)])

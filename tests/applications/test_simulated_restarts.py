@@ -1,18 +1,25 @@
-"""A node that cannot load a slice stops it nowhere else, and no temporary copy outlasts a rolling update."""
+"""A node that cannot load a slice stops it nowhere else, with and without the repairs."""
 
 from __future__ import annotations
 
 import pytest
-from deployment_scenario import CLIENTS, SHOP, Scenario, build, deploy
+from deployment_scenario import SHOP, Scenario, build, deploy
 from faulty_aether import ELECTION_SECONDS, LOGIN_FAILURE, Behavior, Count
 from simulation import Simulation
 
-from aether_infra.applications.jars import Blueprint, original_of, read_slice
+from aether_infra.applications.jars import Blueprint, read_slice
 from aether_infra.operations.health import check_cluster
 
 pytestmark = pytest.mark.scenarios
 
 AWAY_SECONDS = ELECTION_SECONDS + 4
+
+
+@pytest.fixture(params=["off", "on"])
+def simulation(simulation, request):
+    if request.param == "off":
+        simulation.turn_repairs_off()
+    return simulation
 
 
 def run_under_load(simulation: Simulation, seconds: int, *steps: int) -> None:
@@ -40,6 +47,7 @@ def assert_others_serve(scenario: Scenario) -> None:
 def play(simulation: Simulation) -> None:
     """Nodes restart under a changing load, until one returns with a wrong password. Then the user reverts that."""
     rng, cluster = simulation.rng, simulation.cluster
+    simulation.turn_repairs_off()  # They turn the autoscaler off.
     scenario = Scenario(simulation, slices=rng.choice([1, 2]))
     for can_load in [*[True] * rng.randrange(2), False]:
         node = rng.choice(cluster.nodes)
@@ -122,51 +130,9 @@ def test_the_migrations_of_a_failed_release_leave_the_old_version_safe(simulatio
     outcome = scenario.run(lambda each: each.deploy(blueprint, [read_slice(jar, artifact)]))
     assert outcome.startswith("failed")
     assert scenario.cluster.migrations
+    if not scenario.cluster.runs_two_versions:  # The old version has stopped first.
+        scenario.cluster.stops.clear()
+        simulation.outages.clear()
     restart(simulation, "node-3", can_load=False)
     simulation.sleep(10)
     assert_others_serve(scenario)
-
-
-def orphan_copy(scenario: Scenario, owner: str) -> None:
-    """Leave a copy whose JARs and blueprint are gone. It is detached, or no leader has seen the deletion."""
-    cluster = scenario.cluster
-    assert scenario.run(lambda each: each.roll_back(SHOP)) == "done"
-    id_, *slices = scenario.copies
-    del cluster.blueprints[id_]
-    cluster.targets |= {
-        name: (artifact, id_ if owner == "deleted" else "")
-        for name, (artifact, _) in cluster.targets.items()
-        if artifact in slices
-    }
-    cluster.jars = {name: jar for name, jar in cluster.jars.items() if name == original_of(name)}
-
-
-@pytest.mark.parametrize("owner", ["none", "deleted"])
-@pytest.mark.parametrize("stopper", ["CLI", "supervisor"])
-def test_a_copy_ends_without_its_blueprint_and_its_jars(simulation, monkeypatch, owner, stopper):
-    scenario = Scenario(simulation, slices=2)
-    orphan_copy(scenario, owner)
-    if stopper == "CLI":
-        monkeypatch.setattr(simulation, "_supervise", lambda *_: None)
-        orphans = scenario.copies
-
-        def check_order(*_):
-            """Only the copy of this release may respond in place of the old version."""
-            assert scenario.serves(scenario.previous) or not any(map(scenario.cluster.serving, orphans))
-
-        simulation.before_request = check_order
-        assert scenario.run(deploy(f"{SHOP}:2.0.0", build(SHOP, "2.0.0", 2))) == "done"
-    else:
-        simulation.sleep(10)
-    assert not scenario.copies
-    assert not simulation.outages[CLIENTS]
-
-
-@pytest.mark.emulated
-def test_a_rolling_update_directly_after_a_release_leaves_no_copy(simulation):
-    scenario, cluster = Scenario(simulation, slices=2), simulation.cluster
-    assert scenario.run(lambda each: each.roll_back(SHOP)) == "done"
-    restart(simulation, "node-3", can_load=True, load=1)
-    cluster.jars = {name: jar for name, jar in cluster.jars.items() if name == original_of(name)}
-    restart(simulation, "node-2", can_load=True, load=1)
-    scenario.assert_converged_on(scenario.previous)

@@ -8,7 +8,7 @@ from enum import Enum, auto
 import pytest
 from deployment_scenario import CLIENTS, SHOP, Scenario, build, deploy, write_files
 from faulty_aether import Behavior, Fault
-from simulation import HOOKS, Simulation
+from simulation import Simulation
 
 from aether_infra.applications.repository import checksum
 from aether_infra.applications.transaction import begin
@@ -30,6 +30,8 @@ class Loss(Enum):
 
 def play(simulation: Simulation) -> None:
     rng, cluster = simulation.rng, simulation.cluster
+    if rng.random() < 0.15:
+        simulation.turn_repairs_off()
     scenario = Scenario(simulation, slices=rng.choice([1, 1, 2, 3]))
     # Without a new version, the change is a rollback.
     behavior = rng.choice(
@@ -59,12 +61,13 @@ def play(simulation: Simulation) -> None:
     outcome = scenario.run(change, own, stop_first=stop_first)
 
     simulation.log.append(outcome)
+    stop_first = stop_first or not cluster.runs_two_versions
     if outcome == "killed":
         scenario.assert_converged_on(scenario.current, new)
     elif behavior in {Behavior.FAILS, Behavior.HANGS}:
         assert outcome.startswith("failed")
         scenario.assert_converged_on(scenario.current)
-        assert stop_first or not scenario.stops
+        assert stop_first or scenario.stops.keys().isdisjoint(scenario.current)
     else:
         assert outcome == "done"
         assert scenario.serves(new)
@@ -125,9 +128,6 @@ def test_an_instance_that_fails_later_is_replaced_while_the_others_serve(simulat
 
 @pytest.mark.parametrize("starter", ["CLI", "supervisor"])
 def test_instances_that_run_count_although_all_are_listed_as_starting(simulate, monkeypatch, capsys, starter):
-    # Here the copy stays until its timeout, and each round of the supervisor takes real time.
-    monkeypatch.setattr("simulation.HOOKS", f"\nCOPY_TIMEOUT=90{HOOKS}")
-
     def check(simulation: Simulation) -> None:
         scenario, cluster, new = Scenario(simulation, slices=2), simulation.cluster, build(SHOP, "2.0.0", 2)
         scenario.versions.append(new)

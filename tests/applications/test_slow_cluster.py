@@ -50,16 +50,6 @@ def test_each_stage_is_progress(simulation, monkeypatch):
     assert scenario.run(update(slices=2)) == "done"
 
 
-def test_the_new_version_may_take_long_while_its_copy_serves(scenario, simulation, monkeypatch):
-    def slow_down(*_):
-        if scenario.stops:
-            monkeypatch.setitem(faulty_aether.START_SECONDS, Behavior.WORKS, 50)
-
-    simulation.before_request = slow_down
-    assert scenario.run(update()) == "done"
-    assert not simulation.outages[CLIENTS]
-
-
 def test_a_gap_in_the_renewals_does_not_cost_the_lock(scenario, simulation):
     scenario.interrupt(lambda: simulation.suspend_cli(25), writes=4, reads=0)
     assert scenario.run(update()) == "done"

@@ -83,8 +83,9 @@ def expire_lock(simulation):
 
 
 @each_change
-def test_a_finished_change_leaves_nothing_to_the_nodes(scenario, simulation, change):
-    assert scenario.run(change, stop_first=True) == "done"
+@pytest.mark.parametrize("stop_first", [False, True])
+def test_a_finished_change_leaves_nothing_to_the_nodes(scenario, simulation, change, stop_first):
+    assert scenario.run(change, stop_first=stop_first) == "done"
     assert is_applied(simulation)
     recorded = {artifact for each in simulation.record.current.values() for artifact in each.slices}
     assert scenario.cluster.list_running("node-1") == recorded
@@ -101,26 +102,28 @@ def test_a_finished_change_leaves_nothing_to_the_nodes(scenario, simulation, cha
 )
 def test_a_killed_command_has_announced_what_it_began(scenario, simulation, change, has_begun, announcement):
     once(simulation, lambda: has_begun(scenario.cluster), simulation.kill_cli)
-    assert scenario.run(change) == "killed"
+    assert scenario.run(change, stop_first=True) == "killed"
     assert scenario.cluster.config[APPLIED] == announcement
 
 
 @pytest.mark.parametrize(
-    ("change", "ending"),
+    ("change", "stop_first", "ending"),
     [
-        (FIRST, "Nothing was deployed"),
-        (UPDATE, "The previous version is serving again"),
-        (REBUILD, "The previous version is serving again"),
-        (delete, "did not save the change"),
+        (FIRST, False, "Nothing was deployed"),
+        (UPDATE, False, "Nothing was stopped"),
+        (REBUILD, False, "Nothing was stopped"),
+        (UPDATE, True, "The previous version is serving again"),
+        (REBUILD, True, "The previous version is serving again"),
+        (delete, False, "did not save the change"),
     ],
-    ids=["first", "update", "rebuild", "deletion"],
+    ids=["first", "update", "rebuild", "update that stops first", "rebuild that stops first", "deletion"],
 )
 def test_a_change_that_times_out_before_it_is_saved_is_undone(
-    scenario, simulation, monkeypatch, change, ending
+    scenario, simulation, monkeypatch, change, stop_first, ending
 ):
     before, running = simulation.record, scenario.cluster.list_running("node-1")
     monkeypatch.setattr(simulation, "_save", lambda _node: None)
-    assert scenario.run(change, timeout_seconds=15).endswith(ending)
+    assert scenario.run(change, timeout_seconds=15, stop_first=stop_first).endswith(ending)
     assert (simulation.record.current, simulation.record.previous) == (before.current, before.previous)
     assert scenario.cluster.list_running("node-1") == running
     assert scenario.serves(scenario.current)
@@ -132,7 +135,7 @@ def test_a_killed_rollback_has_announced_what_differs(scenario, simulation, monk
     before = simulation.record
     monkeypatch.setattr(simulation, "_save", lambda _node: None)
     once_recorded(simulation, lambda: once_recorded(simulation, simulation.kill_cli))
-    assert scenario.run(change, timeout_seconds=15) == "killed"
+    assert scenario.run(change, timeout_seconds=15, stop_first=True) == "killed"
     assert simulation.record.current == before.current
     assert scenario.cluster.config[APPLIED] == f"replacing {replaced}"
 
@@ -178,6 +181,22 @@ def test_nothing_after_the_commit_fails_the_command(scenario, simulation, monkey
     assert "warning: the change is saved, but" in capsys.readouterr().err
 
 
+def test_a_command_that_loses_its_lock_after_the_commit_stops_nothing(
+    scenario, simulation, monkeypatch, capsys
+):
+    """Another command may have started a further version by then."""
+    commit = Ledger.commit
+
+    def commit_and_pause(ledger, record):
+        commit(ledger, record)
+        expire_lock(simulation)
+
+    monkeypatch.setattr(Ledger, "commit", commit_and_pause)
+    assert scenario.run(UPDATE) == "done"
+    assert "the clean-up is left to the nodes: the lock expired" in capsys.readouterr().err
+    assert not scenario.stops
+
+
 def test_a_deletion_that_may_not_be_saved_stops_nothing(scenario, simulation):
     once_recorded(simulation, Mock(side_effect=NoCoreNodeError("no core node is available")))
     assert "no core node" in scenario.run(delete)
@@ -190,7 +209,7 @@ def test_a_rollback_overwrites_no_jar_without_the_lock(scenario, simulation):
         reject()
 
     once(simulation, lambda: REBUILT.items() <= scenario.cluster.jars.items(), fail_late)
-    assert "The rollback did not finish: the lock expired" in scenario.run(REBUILD)
+    assert "The rollback did not finish: the lock expired" in scenario.run(REBUILD, stop_first=True)
     assert REBUILT.items() <= scenario.cluster.jars.items()
 
 
@@ -200,7 +219,7 @@ def test_a_failed_upload_leaves_the_state_of_the_earlier_command(scenario, simul
     cluster.config |= earlier
     before = simulation.record, cluster.config[APPLIED]
     once(simulation, lambda: REBUILT.items() <= cluster.jars.items(), reject)
-    assert scenario.run(REBUILD).endswith("Nothing was stopped")
+    assert scenario.run(REBUILD, stop_first=True).endswith("Nothing was stopped")
     assert (simulation.record, cluster.config[APPLIED]) == before
     assert scenario.current.items() <= cluster.jars.items()
 

@@ -24,9 +24,10 @@ from aether_infra.applications import session
 from aether_infra.applications.backups import backup, backup_file
 from aether_infra.applications.backups.backup_file import read_backup
 from aether_infra.applications.desired import Entry, Record, Version
-from aether_infra.applications.jars import Blueprint, base_of, original_of, read_blueprint, repository_path
+from aether_infra.applications.jars import Blueprint, base_of, read_blueprint, repository_path
 from aether_infra.applications.packaging.package import EMPTY_JAR
 from aether_infra.cli import app_backup
+from aether_infra.applications.renaming import original_jar
 from aether_infra.cli.main import run
 from aether_infra.errors import ConfigError
 
@@ -94,8 +95,7 @@ class Cluster:
 
     @property
     def running(self) -> set[bytes]:
-        """Without a temporary copy, which the leader stops some minutes after a rollback."""
-        return {each["jar"] for name, each in self.fake.loaded.items() if original_of(name) == name}
+        return {original_jar(each["jar"]) for each in self.fake.loaded.values()}
 
     @property
     def record(self) -> Record:

@@ -13,8 +13,8 @@ import application_api
 import pytest
 from library_jars import MIB, build_slice, count_new_chunks, list_library, read_files
 
-from aether_infra.applications import repository, serving_copy, session
-from aether_infra.applications.jars import Blueprint, original_of
+from aether_infra.applications import repository, session, strategies
+from aether_infra.applications.jars import Blueprint
 from aether_infra.applications.packaging import new_nodes
 from aether_infra.cli.main import run
 from aether_infra.cluster.jvm_report import format_repaired
@@ -57,7 +57,7 @@ class Cluster(application_api.Cluster):
 
     @property
     def running(self):
-        [jar] = [each["jar"] for name, each in self.loaded.items() if original_of(name) == name]
+        [jar] = [each["jar"] for each in self.loaded.values()]
         return jar
 
 
@@ -70,7 +70,7 @@ def start(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("AETHER_API_KEY", "admin-key")
     monkeypatch.setattr(session, "POLL_SECONDS", 0.01)
-    monkeypatch.setattr(serving_copy, "PUBLISH_SECONDS", 0)
+    monkeypatch.setattr(strategies, "PUBLISH_SECONDS", 0)
 
     def start():
         cluster = Cluster({"admin-key": "ADMIN"}, storage="ok")
@@ -139,7 +139,7 @@ def test_a_jar_within_the_old_limit_stays_within_it_and_needs_no_larger_heap(clu
     assert len(read_given()) < len(cluster.running) < 7 * MIB
 
 
-def test_a_release_and_its_copy_store_only_what_has_changed(cluster):
+def test_a_release_stores_only_what_has_changed(cluster):
     cluster.repair()
     assert cluster.release("1.0.0", 2) == 0
     first = cluster.running
@@ -148,7 +148,7 @@ def test_a_release_and_its_copy_store_only_what_has_changed(cluster):
     added = [
         count_new_chunks(jar, first) for name, jar in cluster.jars.items() if name.endswith("-web:2.0.0")
     ]
-    assert added == [2, 3]
+    assert added == [2]
 
 
 @pytest.mark.parametrize("is_repacked", [False, True])

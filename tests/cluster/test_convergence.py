@@ -295,26 +295,3 @@ def test_metrics_list_the_saved_applications_while_the_node_is_down(leader, tmp_
     printed = leader.run("is_live() { false; }; is_writable() { false; }; " + SCRAPE)
     names = ["joined", "core_nodes_seen", "storage_writable", 'application_running{application="g:app"}']
     assert {f"aether_infra_{name} 0" for name in names} <= {*printed}
-
-
-COPY_ID = "infra.aether:copy-0a1b2c:1"
-COPY_AGES = {
-    "the first leader": (None, "rounds 0 599 600", "0 1000|599 1000|600 1000|600 DELETE"),
-    "a later leader": (500, "rounds 0 99 100", "100 DELETE"),
-    "the previous leader's clock is ahead": (
-        99999,
-        "rounds 0 599 600",
-        "0 1000|599 1000|600 1000|600 DELETE",
-    ),
-    "another deployment runs meanwhile": (1000, "rounds 0; forget_plans; rounds 599 600", "600 DELETE"),
-}
-
-
-@pytest.mark.parametrize(("shared", "commands", "writes"), COPY_AGES.values(), ids=COPY_AGES)
-def test_the_time_limit_of_a_copy_outlasts_the_leader(leader, shared, commands, writes):
-    """One node never runs the recorded version. A leader repeats its write, because this cluster ignores it."""
-    keys = {"inactive.c": "g:web:2"} | ({"copies": f"{COPY_ID}/age {shared};"} if shared else {})
-    leader.see(keys, {"g:app:1": {"g:web:2": "ACTIVE"}, COPY_ID: {"copy-0a1b2c.g:web:2": "ACTIVE"}})
-    pattern = rf"(\d+) (?:POST {{key:aether-infra.copies,value:{COPY_ID}/age (\d+);|(DELETE) .*{COPY_ID})"
-    found = [re.match(pattern, line) for line in leader.run(f"connected=$(core_ids); {commands}")]
-    assert "|".join(f"{each[1]} {each[2] or each[3]}" for each in found if each) == writes

@@ -53,7 +53,6 @@ def test_neither_a_new_node_nor_a_pod_that_must_stay_ready_drains(run):
     [
         ("state=connected; touch health/stuck", 12),
         ("state=connected next_size=5", 12),
-        ("state=connected needed_copy=copy inactive=copy.a:b:1", 12),
         ("state=connected", 0),
         ("state=isolated; touch health/stuck", 0),
         ("state=connected next_size=5; leave_load_balancer", 0),

@@ -155,6 +155,8 @@ CLEAN_AFTER = """
     now() { echo $((1000 + seconds)); }
 """
 
+AFTER_RELEASE = 'touch -t 200001010000 "$UNLOCKED"; observe_blueprints() { :; }; is_unchanged() { :; }'
+
 
 @pytest.mark.parametrize(("seconds", "is_kept"), [(75, True), (76, False)])
 @pytest.mark.parametrize(
@@ -162,17 +164,36 @@ CLEAN_AFTER = """
     [
         ("core", "APPLICATIONS=$TMP/worker/jars; prune_jars 2"),
         ("worker", "prune_downloads"),
-        ("core", "get_all() { echo {}; }; remove_unused_jars"),
+        ("core", f"{AFTER_RELEASE}; retire_failed_jars 2"),
     ],
-    ids=["core node", "worker", "temporary copy"],
+    ids=["core node", "worker", "failed version"],
 )
 def test_requests_keep_their_classes_for_the_promised_time(shell, variant, prune, seconds, is_kept):
     commands = f"""{CLEAN_AFTER}
-        cd "$TMP"; mkdir -p worker/jars; printf 'META-INF/slice/ copy-0a1b2c' | tee worker/jars/a.jar >aether-1.jar
+        cd "$TMP"; mkdir -p worker/jars; printf 'META-INF/slice/' | tee worker/jars/a.jar >aether-1.jar
         ln aether-1.jar aether-2.jar; exec 5<aether-1.jar
         {prune}; clean_after {seconds}; cat <&5; echo; ls | grep -c aether-"""
     content, files = shell(commands, variant=variant).splitlines()
     assert (bool(content), files) == (is_kept, "4" if is_kept else "0")
+
+
+@pytest.mark.parametrize(
+    ("change", "retired"),
+    [
+        (":", "aether-failed.jar.retired"),
+        ("is_unchanged() { false; }", ""),
+        ("observe_blueprints() { echo have g:app:2 g:web:2 3; }", ""),
+        ("sha1=-", ""),
+    ],
+    ids=["after a release", "during the next", "the version still runs", "a slice without a checksum"],
+)
+def test_only_the_jars_of_a_failed_version_are_retired(shell, change, retired):
+    commands = f"""cd "$TMP"; {AFTER_RELEASE}
+        for name in earlier failed recorded; do echo "$name" >aether-$name.jar; done
+        touch -t 199901010000 aether-earlier.jar
+        sha1=$(compute_checksum aether-recorded.jar); {change}
+        retire_failed_jars "2;current g:app:1 g:web:1 3 0 $sha1 g:web:1"; ls | grep retired"""
+    assert shell(commands).strip() == retired
 
 
 def test_a_jar_that_is_deployed_again_stays_intact(shell):

@@ -71,25 +71,10 @@ def test_a_node_with_a_fault_is_observed_more_often(supervisor, change, is_soone
     assert bool(supervisor(f"{JOINED}; {change}; is_about_to_change && echo yes")) == is_sooner
 
 
-COPY = "copy-abcdef.g:x:2"
-SWITCHES = {
-    "the copy is only starting": ("hold 1 30", "g:x:1", "yes"),
-    "the old version is about to stop": ("hold 1 30 copy-abcdef", "g:x:1", f"no {COPY}"),
-    "the node runs the copy": ("hold 1 30 copy-abcdef", COPY, "yes"),
-    "the deployment relies on another copy": ("hold 1 30 copy-123456", "g:x:1", "yes"),
-    "the command died before the stop": ("", "g:x:1", "yes"),
-    "the command died after the stop": ("", "", "no"),
-}
-
-
-@pytest.mark.parametrize(("lock", "loaded", "expected"), SWITCHES.values(), ids=SWITCHES)
-def test_a_node_without_the_copy_leaves_the_load_balancer(supervisor, lock, loaded, expected):
-    locks = lock and f"aether-infra.lock.x\t{lock}"
-    commands = f"""{JOINED}; uptime=999 lost_routes=yes locks='{locks}'
-        observe_slices() {{
-            [ '{loaded}' = {COPY} ] || echo run {COPY} 2 3 3 3 LOADING
-            [ -z '{loaded}' ] || echo run {loaded} 3 3 3 3 ACTIVE
-        }}
+@pytest.mark.parametrize(("loaded", "expected"), [("g:x:1", "yes g:x:2"), ("", "no g:x:2")])
+def test_a_node_that_cannot_forward_serves_while_it_runs_either_version(supervisor, loaded, expected):
+    commands = f"""{JOINED}; uptime=999 lost_routes=yes
+        observe_slices() {{ echo run g:x:2 2 3 3 3 LOADING; echo other g:x:1 3 3 ACTIVE; }}
         get() {{ echo '{{"slices": ["{loaded}"]}}'; }}
         set_override() {{ reported=${{2#-}}; }}
         observe_instances; observe_instances; decide; echo $should_serve $reported"""

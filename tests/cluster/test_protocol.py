@@ -4,20 +4,17 @@ from __future__ import annotations
 
 import json
 import re
-import subprocess
 from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
 from attrs import evolve
-from protocol_cases import CASES, COPY, COPY_ID, ORIGINALS
-from supervisor_files import read_source, read_sources
+from protocol_cases import CASES
+from supervisor_files import read_sources
 
-from aether_infra.applications.desired import Entry, SharedState, Version
-from aether_infra.applications.jars import base_of, original_of
+from aether_infra.applications.desired import NodeReport, SharedState, Updates, Version
 from aether_infra.applications.lock import lifetime_of
 from aether_infra.applications.strategies import InPlace, choose_strategy
-from aether_infra.applications.temporary_copy import describe_copy
 from aether_infra.bundle.variables import describe_api
 from aether_infra.cluster.dialects import ALPHA, RC4, Bug
 from aether_infra.cluster.protocol import updates_in_place
@@ -36,48 +33,35 @@ def test_the_cli(case):
     api = SimpleNamespace(routes=ALPHA.routes, expecting=nullcontext, fetch=lambda _: case.overrides)
     state = SharedState.read(api)
     version = state.record.current.get("g:shop", Version("", ()))
-    rows = map(str.split, COPY.split(";"))
-    copy = Version(COPY_ID, tuple(Entry(name, 3, int(stage), sha1, name) for _, name, stage, sha1 in rows))
 
     assert " ".join(f"{name} {each.stage}" for name, each in version.slices.items()) == case.slices
     assert str(state.record) == case.keys.get("desired", "0")
     assert state.is_applied == case.is_applied
     assert max(map(lifetime_of, state.locks.values()), default=0) == case.lock_seconds
-    assert (describe_copy(version, copy) == case.keys.get("copy.g:shop")) == case.has_copy
 
 
 @for_each_case
 def test_the_keeper(shell, case):
-    commands = f"""read_overrides; record=$(newest_record '') have='have {COPY_ID}'
+    commands = f"""read_overrides; record=$(newest_record '')
         echo $(wanted_slices "$record" | grep ^want | cut -d ' ' -f 3,5)
         answer [ "$(check_applied "$record")" = yes ]
-        observe_copies | answer grep '^same-code {COPY_ID}'
         for clock in {case.lock_seconds - 1} {case.lock_seconds}; do read_overrides; answer [ -n "$locks" ]; done"""
     printed = shell(NODE + commands, given_keys=json.dumps(case.overrides))
-    expected = (case.slices, case.is_applied, case.has_copy, case.lock_seconds > 0, False)
+    expected = (case.slices, case.is_applied, case.lock_seconds > 0, False)
     assert printed.splitlines() == list(map(str, expected))
 
 
 @for_each_case
 def test_the_worker(shell, case):
     """A new worker takes any record, and later only applied ones. It leaves the expiry of a lock to the keeper."""
-    commands = f"""mkdir "$WORKER"; are_core_nodes_steady() {{ true; }}
+    commands = """mkdir "$WORKER"; are_core_nodes_steady() { true; }
         update_record
         echo $(cut -d ' ' -f 2,3 "$WORKER/g:shop/wanted" 2>/dev/null | grep -v ' -$')
         answer print_agreed_record
-        find_copy "$WORKER/g:shop" 2>/dev/null | answer grep '^{COPY_ID}'
         answer may_write_to_core"""
     printed = shell(NODE + commands, variant="worker", given_keys=json.dumps(case.overrides))
-    expected = (case.slices, case.is_applied, case.has_copy, case.lock_seconds == 0)
+    expected = (case.slices, case.is_applied, case.lock_seconds == 0)
     assert printed.splitlines() == list(map(str, expected))
-
-
-@pytest.mark.parametrize(("artifact", "original"), ORIGINALS.items())
-@pytest.mark.linux
-def test_all_know_a_copy_by_its_name(artifact, original):
-    code = read_source("protocol.awk") + read_source("artifacts.awk") + "{ print original_name($0) }"
-    printed = subprocess.check_output(["awk", code], input=artifact, text=True, timeout=60)
-    assert printed.strip() == base_of(original_of(artifact)) == original
 
 
 @pytest.mark.parametrize(
@@ -91,12 +75,21 @@ def test_all_know_a_copy_by_its_name(artifact, original):
 )
 def test_the_cli_and_the_keeper_choose_the_same_strategy(shell, dialect, is_in_place):
     session = SimpleNamespace(api=SimpleNamespace(dialect=dialect))
-    assert isinstance(choose_strategy(session, None, 20, stop_first=False), InPlace) == is_in_place
+    state = SimpleNamespace(reports={"a": NodeReport(1, "ok", Updates.SIDE_BY_SIDE)})
+    ledger = SimpleNamespace(state=state, nodes=SimpleNamespace(core=["a"]))
+    strategy, _ = choose_strategy(session, ledger, None, None, 20, stop_first=False)
+    assert isinstance(strategy, InPlace) == is_in_place
     commands = """start_application() { echo start; }; delete_blueprint() { echo stop; }
         act_on_application delete g:shop:1 g:shop:2"""
     assert shell(commands, **describe_api(dialect)).split() == (
         ["start", "stop"] if is_in_place else ["stop"]
     )
+
+
+@pytest.mark.parametrize(("repairs", "updates"), [("on", Updates.SIDE_BY_SIDE), ("off", Updates.STOP_FIRST)])
+def test_the_keeper_reports_how_it_can_update(shell, repairs, updates):
+    commands = f"""REPAIRS={repairs}; set_override() {{ echo "$2"; }}; report_storage '7;' ok"""
+    assert shell(commands).split() == ["7", "ok", updates.value]
 
 
 def test_standalone_workers_exist_only_for_the_strategy_that_they_implement():
@@ -105,6 +98,6 @@ def test_standalone_workers_exist_only_for_the_strategy_that_they_implement():
 
 
 def test_no_script_spells_out_a_name():
-    spelled_out = r'aether-infra\\?\.|infra\\?\.aether|copy-[^f]|(?:override|core_key|core_row) "?[a-z]'
+    spelled_out = r'aether-infra\\?\.|infra\\?\.aether|(?:override|core_key|core_row) "?[a-z]'
     written = {path: text for path, text in read_sources().items() if not path.startswith("generated/")}
     assert not [path for path, text in written.items() if re.search(spelled_out, strip_comments(text))]

@@ -367,46 +367,26 @@ WEB = "run g:web:2 3 3 3 3\n"
 OTHER = "have g:other:1 g:x:1 1\nrun g:x:1 1 1 1 1\n"
 NEXT = "have g:app:3 g:web:3 3\nrun g:web:3 3 3 3 3\n"
 LEFTOVER = "previous g:app:1\nhave g:app:1 g:old:1 3\nrun g:old:1 3 3 3 -\n"
-COPY_ID = "infra.aether:copy-0a1b2c:1"
-COPY = f"have {COPY_ID} copy-0a1b2c.g:web:3 3\nrun copy-0a1b2c.g:web:3 3 3 3 3\nnodes 3\n"
-SAME_CODE = f"{BOTH}{WEB}{COPY}same-code {COPY_ID}\n"
-SHORT = f"{BOTH}{COPY}run g:web:2 2 3 3 3\n"
-AGE, STABLE = f"{COPY_ID}/age", f"{COPY_ID}/stable"
-TIMERS = f"ignore {AGE}\nignore {STABLE}"
-COPY_WAITS = f"wait {COPY_ID} for g:app:2 to run on every node"
+OLD = "have g:app:1 g:db:2 3\nhave g:app:1 g:web:1 3\nother g:web:1 3 3 ACTIVE\n"
+OLD_WAITS = "wait g:app:1 for g:app:2 to replace it"
 SCALE = "scale g:app:2 g:web:2 3"
 PLANS = {
-    "copy lacks a slice": (
-        f"{SAME_CODE}have {COPY_ID} copy-0a1b2c.g:db:3 3\n",
-        "yes",
-        f"delete {COPY_ID}\nignore {AGE}",
-    ),
-    "copy has lost its blueprint and its JAR": (
-        f"{BOTH}{WEB}run copy-0a1b2c.g:web:3 0 3 3 3\n",
-        "yes",
-        "evict copy-0a1b2c.g:web:3",
-    ),
-    "copy of other code": (BOTH + WEB + COPY, "yes", f"delete {COPY_ID}\nignore {AGE}"),
-    "copy is all that serves": (
-        f"{COPY}planned {AGE} 9999\n",
+    "the old version remains": (BOTH + WEB + OLD, "no", "delete g:app:1 g:app:2"),
+    "the old version serves until the recorded one runs": (
+        f"{BOTH}{OLD}run g:web:2 0 3 3 3\n",
         "no",
-        f"ignore {AGE}\nstart g:app:2 0\n{COPY_WAITS}",
+        f"{OLD_WAITS}\nwait g:app:2 for g:web:2 to start",
     ),
-    "copy serves on one node": (f"{SHORT}planned {AGE} 599\n", "yes", f"ignore {AGE}\n{COPY_WAITS}"),
-    "copy has waited too long": (f"{SHORT}planned {AGE} 600\n", "yes", f"delete {COPY_ID}\nignore {AGE}"),
-    "copy awaits repeated writes": (f"{SAME_CODE}planned {AGE} 500\nplanned {STABLE} 99\n", "yes", TIMERS),
-    "copy has outlasted them": (f"{SAME_CODE}planned {STABLE} 100\n", "yes", f"delete {COPY_ID}\n{TIMERS}"),
-    "copy awaits a reset": (f"{SAME_CODE}planned {STABLE} 500\nmisreported g:db:2\n", "yes", f"ignore {AGE}"),
-    "copy of a deleted application": (BOTH + WEB + COPY.replace(":web:", ":x:"), "yes", f"delete {COPY_ID}"),
-    "copy runs nowhere": (
-        COPY.replace("3 3 3 3 3", "3 0 3 3 3"),
-        "yes",
-        f"delete {COPY_ID}\nstart g:app:2 0",
+    "the recorded version starts beside the old one": (DB + OLD, "no", f"start g:app:2 all\n{OLD_WAITS}"),
+    "an unrecorded version has the target": (
+        f"{BOTH}{NEXT}other g:web:2 3 3 ACTIVE\n",
+        "no",
+        "delete g:app:3 g:app:2",
     ),
-    "copy outlasts instances without a blueprint": (
-        DB + WEB + COPY,
+    "rows without a target or a second version are stale": (
+        f"{BOTH}other g:web:2 3 3 ACTIVE\n",
         "yes",
-        f"ignore {AGE}\nstart g:app:2 all\n{COPY_WAITS}",
+        "reset g:app:2",
     ),
     "converged": (BOTH + WEB, "yes", ""),
     "empty cluster": ("", "no", "start g:app:2 0"),
@@ -531,7 +511,7 @@ PLANS = {
 
 @pytest.mark.parametrize(("facts", "is_applied", "plan"), PLANS.values(), ids=PLANS)
 def test_plan(shell, facts, is_applied, plan):
-    assert shell(f"plan_applications {is_applied}", WANT + facts).strip() == plan
+    assert shell(f"REPAIRS=on; plan_applications {is_applied}", WANT + facts).strip() == plan
 
 
 @pytest.mark.parametrize(

@@ -78,7 +78,7 @@ REPAIRS = {
     "the nodes have different locks": ("partial=aether-infra.lock", True),
     "the nodes have different test writes": ("partial=aether-infra.probe", True),
     "the nodes have different reports of workers": ("partial=aether-infra.worker", True),
-    "the nodes have different temporary copies": ("partial=aether-infra.copy", False),
+    "the nodes have different keys for the workers": ("partial=aether-infra.overlap", False),
     "no node shows its state": ("cluster_keys() { :; }", False),
     "this node does not list its slices": ("loaded_slices() { false; }", False),
     "only this node runs a slice": ("running=127.0.0.1", False),

@@ -8,6 +8,12 @@
 - The slices of a blueprint are read from the first repository only (AetherNode.compositeRepository).
 - A slice that the blueprint no longer names keeps running (ClusterDeploymentManager.handleAppBlueprintChange).
 - A blueprint is rejected if a slice publishes to a table to which none of its slices subscribes (PubSubValidator).
+
+With `runs_two_versions`, the nodes have the repairs in `bundle/java/repairs/`:
+
+- A slice runs for as long as a blueprint lists it, and a failure deletes only its own blueprint (Versions.java).
+- A second version of an application starts only if the key `applied` or `desired` names it (Versions.isAnnounced).
+- Stopping an instance leaves the other routes of its node (RemoteRoutes.java).
 """
 
 from __future__ import annotations
@@ -76,10 +82,16 @@ class Cluster:
     """The JARs of a remote repository, which is served below `/maven`."""
     has_repairs: bool = False
     """Whether the nodes accept a publisher without a subscriber."""
+    runs_two_versions: bool = True
 
     @property
     def first_repository(self) -> dict[str, bytes]:
         return self.maven if self.settings.get("slice.repositories", "").startswith("[remote:") else self.jars
+
+    @property
+    def updates(self) -> str:
+        """The last word of a supervisor's report."""
+        return "0" if self.runs_two_versions else "1"
 
     def read_manifest(self, artifact: str) -> dict[str, str]:
         if artifact not in self.first_repository:
@@ -138,6 +150,18 @@ class Cluster:
         missing = set(self.needs(artifact, "slices")) - running
         return f"Composite:\n  Artifact already registered: {min(missing)}" if missing else ""
 
+    def may_share(self, owner: str, id_: str) -> bool:
+        """Whether the leader accepts a blueprint although another one owns a version of its slices."""
+        is_announced = self.config.get("aether-infra.applied", "").split()[:2] == ["replacing", id_]
+        is_recorded = f";current {id_} " in self.config.get("aether-infra.desired", "")
+        is_next_version = base(owner) == base(id_) and (is_announced or is_recorded)
+        return owner in {"", id_} or (self.runs_two_versions and is_next_version)
+
+    def find_owner(self, artifact: str) -> str:
+        """A blueprint that keeps a slice running when its owner is deleted; empty if there is none."""
+        owners = (id_ for id_, slices in self.blueprints.items() if artifact in slices)
+        return next(owners, "") if self.runs_two_versions else ""
+
     def deploy(self, coordinates: str) -> dict[str, Any]:
         if coordinates not in self.jars:
             raise RefusedError(f"Artifact not found: {coordinates}")
@@ -151,9 +175,10 @@ class Cluster:
         self.blueprints[id_] = wanted
         answer = {"status": "deployed", "blueprint": id_, "slices": len(wanted)}
         same = {name for name in self.loaded if base(name) in map(base, wanted)}
-        if any(self.loaded[name]["owner"] not in {id_, None} for name in same):
+        owners = {name: self.loaded[name]["owner"] or "" for name in same}
+        if not all(self.may_share(owner, id_) for owner in owners.values()):
             return answer  # only the log says that it was rejected
-        self.unload(same - wanted.keys())
+        self.unload({name for name in same - wanted.keys() if owners[name] in {"", id_}})
         running = {name for name, each in self.loaded.items() if each["age"] >= len(STATES)}
         self.scaler |= wanted.keys()
         for artifact, count in wanted.items():
@@ -170,11 +195,13 @@ class Cluster:
         owned = {name for name, each in self.loaded.items() if each["owner"] == id_}
         for name in {*map(base, [*owned, *self.blueprints.pop(id_, ())])}:
             self.scaler -= {*sorted(each for each in self.scaler if base(each) == name)[-1:]}
-        self.unload(owned)
+        for name in owned:
+            self.loaded[name]["owner"] = self.find_owner(name)
+        self.unload({name for name in owned if not self.loaded[name]["owner"]})
 
     def unload(self, artifacts: set[str]) -> None:
         self.loaded = {name: each for name, each in self.loaded.items() if name not in artifacts}
-        self.unrouted = set(self.loaded) if artifacts else self.unrouted
+        self.unrouted = set(self.loaded) if artifacts and not self.runs_two_versions else self.unrouted
 
     def peak(self) -> None:
         """The scaler writes the target of every version that it knows, without the blueprint that owns it."""
@@ -188,7 +215,8 @@ class Cluster:
 
     def overrides(self) -> dict[str, str]:
         saved = self.config.get("aether-infra.desired", "0").partition(";")[0] if self.storage == "ok" else 0
-        reports = {f"aether-infra.node.{node}": f"{saved} {self.storage} 0" for node in NODES if self.storage}
+        report = f"{saved} {self.storage} {self.updates}"
+        reports = {f"aether-infra.node.{node}": report for node in NODES if self.storage}
         return self.config | reports
 
     def fail(self, artifact: str, reason: str) -> None:
@@ -277,7 +305,8 @@ class Cluster:
                 return self.maven.get(f"{'.'.join(group)}:{name}:{version}")
             case ["GET", "hello", name]:  # the application: the first word is in its class
                 jars = [each["jar"] for key, each in self.loaded.items() if ":demo-hello:" in key]
-                [code] = {zipfile.Path(io.BytesIO(jar), "demo/Hello.class").read_bytes() for jar in jars}
+                # Of two equal routes, the newer one wins (LocalRoutes.java).
+                code = zipfile.Path(io.BytesIO(jars[-1]), "demo/Hello.class").read_bytes()
                 word = re.search(rb"(\w+), \x01", code)
                 return {"message": f"{word[1].decode() if word else 'Hello'}, {name}!"}
         return None

@@ -21,6 +21,9 @@ Sources, in https://github.com/pragmaticalabs/pragmatica (1.0.0-alpha):
 - A slice can be scaled only if a blueprint has it, and not below its minimum, which then stays (SliceRoutes).
 - Consensus identifies a batch by a hash of its content, and can drop or repeat one (RabiaEngine). A repeated write
   leaves a running instance listed as `LOADING` or `ACTIVATING`: about one in six, on five real nodes.
+
+With `runs_two_versions`, the rules of `application_api.py` apply. A failure then deletes a starting blueprint only if
+the slice runs nowhere (Versions.rollBack), and a new leader stops the slices of a deleted one (Versions.removeOrphans).
 """
 
 from __future__ import annotations
@@ -119,6 +122,8 @@ class FaultyCluster(Cluster):
     """When each lost node died."""
     targets: dict[str, tuple[str, str]] = field(factory=dict)
     """The artifact and the owning blueprint of each slice, by name. The owner of a detached slice is empty."""
+    others: dict[str, str] = field(factory=dict)
+    """The owner of each artifact that runs although another version has the target."""
     counts: dict[str, Count] = field(factory=dict)
     """By artifact."""
     rollbacks: dict[str, Rollback] = field(factory=dict)
@@ -212,7 +217,13 @@ class FaultyCluster(Cluster):
         for id_, slices in self.blueprints.items():
             for artifact, count in slices.items():
                 self.counts.setdefault(artifact, Count(count, count))
-                self.targets.setdefault(base(artifact), (artifact, id_))
+                target, owner = self.targets.setdefault(base(artifact), (artifact, id_))
+                if self.runs_two_versions and target != artifact and owner != id_:
+                    self.others[artifact] = id_
+        if self.runs_two_versions:
+            for owner in {*self.others.values(), *(owner for _, owner in self.targets.values())}:
+                if owner and owner not in self.blueprints:
+                    self._release(owner)
         self._reconcile()
 
     def deploy(self, coordinates: str) -> dict[str, Any]:
@@ -231,13 +242,20 @@ class FaultyCluster(Cluster):
             slices[each["artifact"]] = Count(count, each.get("minAvailable", ceil(count / 2)))
         self.blueprints[id_] = {artifact: count.wanted for artifact, count in slices.items()}
         owners = {self.targets[base(each)][1] for each in slices if base(each) in self.targets}
-        if self.has_leader and owners <= {id_, ""} and not self.occurs(Fault.IGNORED_BLUEPRINT):
+        owners |= {owner for each, owner in self.others.items() if base(each) in map(base, slices)}
+        is_accepted = all(self.may_share(owner, id_) for owner in owners)
+        if self.has_leader and is_accepted and not self.occurs(Fault.IGNORED_BLUEPRINT):
             earlier = self.rollbacks.get(id_)
             self.rollbacks[id_] = Rollback(slices, {*slices}, earlier and earlier.slices)
             self._set_targets(id_, slices)
         return {"status": "deployed", "blueprint": id_}
 
     def _set_targets(self, id_: str, slices: dict[str, Count]) -> None:
+        for artifact in slices:
+            target, owner = self.targets.get(base(artifact), (artifact, id_))
+            if target != artifact and owner not in {"", id_} and self.runs_two_versions:
+                self.others[target] = owner
+            self.others.pop(artifact, None)
         self.targets |= {base(artifact): (artifact, id_) for artifact in slices}
         self.counts |= slices
         self.failed -= slices.keys()
@@ -246,13 +264,25 @@ class FaultyCluster(Cluster):
     def delete(self, id_: str) -> None:
         self.blueprints.pop(id_, None)
         if self.has_leader:
-            self.targets = {name: target for name, target in self.targets.items() if target[1] != id_}
+            if self.runs_two_versions:
+                self.rollbacks.pop(id_, None)
+            self._release(id_)
             self._reconcile()
+
+    def _release(self, id_: str) -> None:
+        owners = self.others | dict(self.targets.values())
+        self.targets, self.others = {}, {}
+        for artifact, owner in reversed(owners.items()):
+            heir = self.find_owner(artifact) if owner == id_ else owner
+            if owner == id_ and not heir:
+                continue
+            if self.targets.setdefault(base(artifact), (artifact, heir))[0] != artifact:
+                self.others[artifact] = heir
 
     def _reconcile(self) -> None:
         if not self.has_leader:
             return
-        wanted = [artifact for artifact, _ in self.targets.values()]
+        wanted = [*(artifact for artifact, _ in self.targets.values()), *self.others]
         self.stops.update(
             {artifact for artifact, _ in self.instances if artifact not in wanted and self.serving(artifact)}
         )
@@ -269,7 +299,11 @@ class FaultyCluster(Cluster):
         if artifact in self.failed or not self.has_leader:
             return
         self.failed.add(artifact)
-        if id_ := next((id_ for id_, each in self.rollbacks.items() if artifact in each.slices), None):
+        if self.runs_two_versions:
+            owner = (self.others | dict(self.targets.values())).get(artifact, "")
+            if owner in self.rollbacks and not self.serving(artifact):
+                self.delete(owner)
+        elif id_ := next((id_ for id_, each in self.rollbacks.items() if artifact in each.slices), None):
             self._roll_back(id_)
 
     def _roll_back(self, id_: str) -> None:
@@ -325,7 +359,8 @@ class FaultyCluster(Cluster):
             self.later(seconds, partial(self._activated, instance, artifact, node))
             self.stale.pop((artifact, node), None)
         if behavior is Behavior.FAILS:
-            self.later(0.5, partial(self._fail, artifact, self.targets[base(artifact)][1]))
+            owner = self.others.get(artifact) or self.targets[base(artifact)][1]
+            self.later(0.5, partial(self._fail, artifact, owner))
 
     def _activated(self, instance: Instance, artifact: str, node: str) -> None:
         if not instance.is_stopping and node in self.alive:

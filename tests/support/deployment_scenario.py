@@ -11,17 +11,19 @@ from pathlib import Path
 from faulty_aether import Behavior, FaultyCluster
 from simulation import Killed, Simulation
 
-from aether_infra.applications import lock, observed
+from aether_infra.applications import observed
 from aether_infra.applications.desired import SharedState
 from aether_infra.applications.jars import Blueprint, read_slice
+from aether_infra.applications.renaming import original_jar
 from aether_infra.applications.repository import checksum
 from aether_infra.applications.transaction import Transaction, begin
+from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import AetherInfraError
 
 MAX_OUTAGE_SECONDS = 30
 SHOP, OTHER = "org.example:shop", "org.example:other"
 CLIENTS = "clients"
-"""Watches the shop together with its temporary copies."""
+"""Watches whether all slices of any one version of the shop run."""
 Jars = dict[str, bytes]
 
 
@@ -84,13 +86,16 @@ class Scenario:
         self.cluster.stops.clear()
 
     def serves(self, jars: Jars) -> bool:
-        return all(self.cluster.serving(artifact) == {jar} for artifact, jar in jars.items())
+        """Whether a build of each slice responds with exactly these JARs."""
+        running = {artifact for artifact, _ in self.cluster.instances}
+        builds = [(strip_builds(each), {*map(original_jar, self.cluster.serving(each))}) for each in running]
+        return all((artifact, {jar}) in builds for artifact, jar in jars.items())
 
     def responds(self, cluster: FaultyCluster, *nodes: str) -> bool:
-        """Whether some nodes together run all slices of one version of the shop, or of one copy."""
+        """Whether some nodes together run all slices of one version of the shop."""
         running = {each for node in nodes for each in cluster.list_running(node) if SHOP in each}
-        groups = Counter((each.partition(":")[0], each.rpartition(":")[2]) for each in running)
-        return self.slices in groups.values()
+        versions = Counter(each.rpartition(":")[2] for each in {*map(strip_builds, running)})
+        return self.slices in versions.values()
 
     @property
     def stops(self) -> dict[str, int]:
@@ -139,20 +144,16 @@ class Scenario:
         simulation.before_request = lambda *_: None
         simulation.sleep(60)
         assert any(map(self.serves, versions))
-        simulation.sleep(1)
         jars = next(filter(self.serves, versions))
         running = {artifact for artifact, _ in self.cluster.instances if SHOP in artifact}
         recorded = simulation.record.current[SHOP].slices
-        assert running == recorded.keys() == jars.keys()
+        assert running == recorded.keys()
+        assert sorted(map(strip_builds, running)) == sorted(jars)
         for artifact, entry in recorded.items():
-            assert entry.sha1 in {"-", checksum(jars[artifact])}
-            assert simulation.saved_jars[entry.stored] == jars[artifact]
+            assert entry.sha1 in {"-", checksum(simulation.saved_jars[entry.stored])}
+            assert original_jar(simulation.saved_jars[entry.stored]) == jars[strip_builds(artifact)]
         assert simulation.outages[CLIENTS] <= MAX_OUTAGE_SECONDS
-        # While a copy serves the clients, the lock of a killed command lasts longer.
-        covered_seconds = (
-            0 if simulation.outages[CLIENTS] else lock.SERVING_EXPIRY_SECONDS - lock.EXPIRY_SECONDS
-        )
-        assert simulation.outages[SHOP] <= MAX_OUTAGE_SECONDS + covered_seconds
+        assert simulation.outages[SHOP] <= MAX_OUTAGE_SECONDS
         assert not simulation.outages[OTHER]
         api = simulation.connect(self.cluster.alive[-1])
         state = SharedState.read(api)

@@ -17,8 +17,6 @@ RECORD = ";".join(
         ("previous", "g:shop:1", "g:web:1", 3, 0, "b2"),
     )
 )
-COPY_ID = "infra.aether:copy-0a1b2c:1.0.0"
-COPY = f"{COPY_ID} copy-0a1b2c.g:pay:2 0 c1;{COPY_ID} copy-0a1b2c.g:web:2 1 c2"
 SETTLED = {"desired": f"7;{RECORD}", "applied": "7", "node.a": "7 ok 40", "node.b": "7 ok 40"}
 
 
@@ -32,8 +30,6 @@ class Case:
     is_applied: bool = True
     lock_seconds: int = 0
     """How long a deployment keeps its lock without renewing it; 0 if there is none."""
-    has_copy: bool = False
-    """Whether the temporary copy has the code of the current version."""
 
     @property
     def overrides(self) -> dict[str, str]:
@@ -52,22 +48,9 @@ CASES = {
     "a generation with the same first digit": Case(SETTLED | {"desired": f"70;{RECORD}"}, is_applied=False),
     "a lock": Case(SETTLED | {"lock.5f": "hold 17.5 30"}, lock_seconds=30),
     "a lock that drains the workers": Case(SETTLED | {"lock.5f": "drain 17.5 10"}, lock_seconds=10),
-    "a lock that needs a copy": Case(SETTLED | {"lock.5f": "hold 17.5 45 copy-0a1b2c"}, lock_seconds=45),
+    "a lock of 0.14.0": Case(SETTLED | {"lock.5f": "hold 17.5 45 copy-0a1b2c"}, lock_seconds=45),
     "a lock of 0.6": Case(SETTLED | {"lock.5f": "hold 17"}, lock_seconds=60),
     "two locks": Case(SETTLED | {"lock.5f": "hold 17.5 10", "lock.6a": "hold 18.0 30"}, lock_seconds=30),
     "an expired lock": Case(SETTLED | {"expired": "aether-infra.lock.5f"}),
     "a key of a later version": Case(SETTLED | {"locked": "hold 17.5 30", "desired.next": "8"}),
-    "a copy": Case(SETTLED | {"copy.g:shop": f"g:pay:2 a1 g:web:2 a2;{COPY}"}, has_copy=True),
-    "a copy of another build": Case(SETTLED | {"copy.g:shop": f"g:pay:2 a1 g:web:2 ff;{COPY}"}),
-    "a copy of the previous version": Case(SETTLED | {"copy.g:shop": f"g:web:1 b2;{COPY}"}),
 }
-
-ORIGINALS = {
-    "g:web:2": "g:web",
-    "copy-0a1b2c.org.shop:web:2": "org.shop:web",
-    "copy-0a1b2.g:web:2": "copy-0a1b2.g:web",
-    "copy-0a1b2c3.g:web:2": "copy-0a1b2c3.g:web",
-    "copy-center.g:web:2": "copy-center.g:web",
-    "org.copy-0a1b2c.g:web:2": "org.copy-0a1b2c.g:web",
-}
-"""The name of the slice that an artifact is, or is a temporary copy of."""

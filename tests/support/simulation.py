@@ -160,6 +160,14 @@ class Simulation:
     def record(self) -> Record:
         return Record.parse(self.cluster.config.get("aether-infra.desired", ""))
 
+    def turn_repairs_off(self) -> None:
+        """Call it before the supervisor's first round."""
+        self.cluster.runs_two_versions = False
+        for node in self.cluster.nodes:
+            self.cluster.config[f"aether-infra.node.{node}"] = (
+                f"{self.record.generation} ok {self.cluster.updates}"
+            )
+
     def connect(self, node: str) -> ManagementApi:
         """Start a new CLI process that talks to a node."""
         self._is_killed = False
@@ -249,7 +257,8 @@ class Simulation:
             # A round takes real time. It is skipped while a live CLI has the lock, and while nothing changes.
             stamps = [float(value.split()[1]) for key, value in cluster.config.items() if ".lock." in key]
             is_locked = self._lock and cluster.now - max(stamps, default=0) < 2 * lock.RENEW_SECONDS
-            serving = [bool(cluster.serving(artifact)) for artifact, _ in cluster.targets.values()]
+            maintained = [*cluster.others, *(artifact for artifact, _ in cluster.targets.values())]
+            serving = [bool(cluster.serving(artifact)) for artifact in maintained]
             detached = [
                 (cluster.counts[artifact], [artifact in cluster.list_running(node) for node in cluster.alive])
                 for artifact, owner in cluster.targets.values()
@@ -287,7 +296,7 @@ class Simulation:
             return
         if problem := self.storage.get(node):
             key = f"aether-infra.node.{node}"
-            cluster.config[key] = f"{cluster.config[key].split()[0]} {problem} 0"
+            cluster.config[key] = f"{cluster.config[key].split()[0]} {problem} {cluster.updates}"
             return
         for version in (*record.current.values(), *record.previous.values()):
             for entry in version.entries:
@@ -298,7 +307,7 @@ class Simulation:
                     cluster.later(2, lambda: self._save(node))
                     return
         self.saved_jars = jars
-        cluster.config[f"aether-infra.node.{node}"] = f"{record.generation} ok 0"
+        cluster.config[f"aether-infra.node.{node}"] = f"{record.generation} ok {cluster.updates}"
 
     def _supervise(self, job: str) -> None:
         cluster = self.cluster
@@ -327,7 +336,8 @@ class Simulation:
 
     def _start_shell(self) -> subprocess.Popen[str]:
         script = self.directory / "supervisor.sh"
-        script.write_text(load_functions(self.directory) + confine(HOOKS))
+        repairs = "on" if self.cluster.runs_two_versions else "off"
+        script.write_text(f"{load_functions(self.directory)}\nREPAIRS={repairs}{confine(HOOKS)}")
         environment = {
             "PATH": SHELL_PATH,
             "FLAGS": str(self.directory / "flags"),

@@ -11,7 +11,8 @@ from typing import Final
 from attrs import evolve
 
 from aether_infra.applications import observed, responses
-from aether_infra.applications.desired import Record, SharedState, Version, write_key
+from aether_infra.applications.desired import Record, SharedState, Version, delete_key, write_key
+from aether_infra.applications.jars import base_of
 from aether_infra.applications.lock import LockLostError
 from aether_infra.applications.session import Session
 from aether_infra.cluster.membership import Membership
@@ -105,6 +106,15 @@ class Ledger:
         """Announce that the record is applied, if it was before. Without the lock, that is left to the leader."""
         with suppress(LockLostError):
             self._mark(self._generation if self.state.is_applied else 0)
+
+    def allow_overlap(self, version: Version) -> None:
+        """Tell the workers that they may start a version beside the one that they run."""
+        write_key(self._session.api, f"{Key.OVERLAP}.{base_of(version.id)}", version.id)
+
+    def forbid_overlap(self, version: Version) -> None:
+        """Undo `allow_overlap` for every version of an application."""
+        if base_of(version.id) in self.state.overlaps:
+            delete_key(self._session.api, f"{Key.OVERLAP}.{base_of(version.id)}")
 
     def write(self, record: Record) -> None:
         """Write a record with a generation above those on all disks, so that no node restores another one."""

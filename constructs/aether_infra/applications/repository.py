@@ -17,6 +17,11 @@ def checksum(content: bytes) -> str:
     return hashlib.sha1(content, usedforsecurity=False).hexdigest()
 
 
+def coordinates_of(content: bytes) -> str:
+    """Coordinates under which a JAR overwrites no other."""
+    return f"{OWN_GROUP}jar-{checksum(content)}:1.0.0"
+
+
 def download(api: ManagementApi, coordinates: str) -> bytes | None:
     """A JAR from the cluster's repository; None if it is not there."""
     try:
@@ -40,7 +45,7 @@ def read_size(api: ManagementApi, coordinates: str) -> int:
 
 def upload(api: ManagementApi, content: bytes, coordinates: str = "") -> str:
     """Store a JAR, by default under coordinates made from its content, and return them."""
-    coordinates = coordinates or f"{OWN_GROUP}jar-{checksum(content)}:1.0.0"
+    coordinates = coordinates or coordinates_of(content)
     try:
         api.send("PUT", f"/repository/{repository_path(coordinates)}", content, "application/java-archive")
     except ApiError as error:

@@ -17,7 +17,7 @@ from aether_infra.progress import report
 from aether_infra.remote.management_api import ApiError
 from aether_infra.remote.membership import read_membership
 
-POLL_SECONDS: Final = 0.25
+POLL_SECONDS: Final = 0.1
 SLOW_SECONDS: Final = 60
 """How long a slow response counts as a sign that the nodes lack CPU. Their own reports cover the same time."""
 

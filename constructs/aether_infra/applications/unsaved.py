@@ -11,10 +11,10 @@ from aether_infra.progress import report
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.membership import read_membership
 
-POLL_SECONDS: Final = 0.5
+POLL_SECONDS: Final = 0.2
 READ_SECONDS: Final = 10
 SAVE_SECONDS: Final = 20
-"""How long the last node may take. By default, an idle supervisor reads the record every 10 s."""
+"""How long the last node may take."""
 
 
 def warn_of_unsaved_change(api: ManagementApi, load_seconds: float = 0) -> None:

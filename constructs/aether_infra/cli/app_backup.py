@@ -34,6 +34,7 @@ from aether_infra.cli.connection import Connection, connect, url_option
 from aether_infra.cli.options import yes_option
 from aether_infra.cli.target import Target, target_options
 from aether_infra.cli.terminal import echo, print_table
+from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import AetherInfraError, CommandError, UsageError
 from aether_infra.operations.connection import READ_ROLES
 from aether_infra.progress import printable, report
@@ -151,7 +152,9 @@ def restore_backup(
         finally:
             rows = [[wanted[name].id, result] for name, result in results.items()]
             rows += [
-                [each.id, "kept: not in the backup"] for name, each in running.items() if name not in wanted
+                [strip_builds(each.id), "kept: not in the backup"]
+                for name, each in running.items()
+                if name not in wanted
             ]
             print_table([["APPLICATION", "RESULT"], *rows])
     if failed := [name for name, result in results.items() if result != RESTORED]:
@@ -178,7 +181,9 @@ def _reject_repeatable(restore: Restore) -> None:
 
 
 def _confirm(connection: Connection, running: Mapping[str, Version], wanted: Mapping[str, Version]) -> None:
-    changes = ", ".join(f"{running[name].id} with {wanted[name].id}" for name in wanted if name in running)
+    changes = ", ".join(
+        f"{strip_builds(running[name].id)} with {wanted[name].id}" for name in wanted if name in running
+    )
     if not changes:
         return
     if not sys.stdin.isatty():
@@ -198,7 +203,7 @@ def _restore_one(
     """Return the result for the table. `confirmed` is the version that ran when the command started."""
     current = transaction.record.current.get(name)
     if current and not (confirmed and current.has_content_of(confirmed)):
-        return f"not restored: {current.id} was deployed meanwhile"
+        return f"not restored: {strip_builds(current.id)} was deployed meanwhile"
     report(f"Restoring {name}")
     try:
         restore.deploy(transaction, name, cluster)

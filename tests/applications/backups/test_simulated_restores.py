@@ -11,7 +11,6 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
-from deployment_scenario import COPY_SECONDS
 from faulty_aether import Behavior, Fault
 from simulation import Killed, Simulation
 
@@ -19,9 +18,9 @@ from aether_infra.applications import session
 from aether_infra.applications.backups import backup
 from aether_infra.applications.jars import Blueprint
 from aether_infra.applications.ledger import KEEPER_SETTING
+from aether_infra.applications.renaming import original_jar
 from aether_infra.applications.repository import checksum
 from aether_infra.cli.main import run
-from aether_infra.cluster.protocol import COPY_ID_PREFIX
 
 pytestmark = pytest.mark.scenarios
 
@@ -70,15 +69,11 @@ def settle(simulation: Simulation) -> set[bytes]:
     cluster = simulation.cluster
     simulation.before_request = lambda *_: None
     simulation.sleep(60)
-    deadline = cluster.now + COPY_SECONDS
-    while cluster.now < deadline and any(id_.startswith(COPY_ID_PREFIX) for id_ in cluster.blueprints):
-        simulation.sleep(10)
-    simulation.sleep(5)
     serving = {jar for artifact, _ in cluster.instances for jar in cluster.serving(artifact)}
     recorded = [entry for each in simulation.record.current.values() for entry in each.slices.values()]
     assert {entry.sha1 for entry in recorded} == {*map(checksum, serving)}
     assert {simulation.saved_jars[entry.stored] for entry in recorded} == serving
-    return serving
+    return {*map(original_jar, serving)}
 
 
 @pytest.mark.further

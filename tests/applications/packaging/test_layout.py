@@ -63,11 +63,10 @@ def test_another_library_leaves_most_chunks_of_the_others(first):
     assert count_new_chunks(second, first) < count_new_chunks(second, b"") / 4
 
 
-def test_the_temporary_copy_shares_the_libraries_and_their_part_of_the_directory(first):
-    copy = rename_slice(first, "copy-abcdef", ["com.example:shop-web:1.0.0"])
-    assert read_slice(copy, "copy-abcdef.com.example:shop-web:1.0.0")
-    assert copy.endswith(b"copy-abcdef")
-    assert count_new_chunks(copy, first) == 2
+def test_a_renamed_slice_shares_the_libraries_and_their_part_of_the_directory(first):
+    renamed = rename_slice(first, "-build", {})
+    assert read_slice(renamed, "com.example:shop-web:1.0.0-build")
+    assert count_new_chunks(renamed, first) == 2
 
 
 def test_a_jar_has_fewer_gaps_or_none_if_it_would_not_fit(first):

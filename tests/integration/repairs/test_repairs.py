@@ -185,7 +185,23 @@ def test_a_repeated_target_neither_brings_back_a_version_nor_blocks_the_next(lab
 
 def test_a_late_activation_of_an_unloaded_instance_stops_no_blueprint(lab):
     assert lab.run("LateActivation") == {"blueprints": 1, "active_instances": 1}
-    assert lab.run("LateActivation", without="activations") == {"blueprints": 0, "active_instances": 0}
+    assert lab.run("LateActivation", without="activations") == {"blueprints": 0}
+
+
+def test_a_started_instance_stays_active_after_a_repeated_write(lab):
+    """The test above shows the repaired node."""
+    assert lab.run("LateActivation", without="started") == {"blueprints": 1, "active_instances": 0}
+
+
+def test_versions_run_side_by_side_until_one_is_deleted_or_fails(lab):
+    alone = dict.fromkeys(("released", "repeated_blueprint", "failed", "deleted_without_leader"), 22)
+    assert lab.run("TwoVersions") == {"first": 11, "both": 122, **alone}
+    assert lab.run("TwoVersions", without="versions")["both"] == 11
+
+
+def test_routes_stay_forwardable_when_the_old_version_stops(lab):
+    assert lab.run("StoppedRoutes") == {"kept": 1, "dropped": 0}
+    assert lab.run("StoppedRoutes", without="routes") == {"kept": 0, "dropped": 0}
 
 
 def test_a_stopping_node_still_handles_forwarded_requests(lab):

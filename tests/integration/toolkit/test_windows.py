@@ -24,9 +24,9 @@ from pathlib import Path
 from aether_infra.applications.jars import read_files
 from aether_infra.applications.packaging.layout import repack
 from aether_infra.applications.repository import checksum
-from aether_infra.applications.temporary_copy import build_placeholder
+from aether_infra.applications.renaming import rename_slice
 blueprint, [slice_] = read_files([Path("blueprint.toml"), *Path().glob("*.jar")])
-jars = blueprint.with_id(blueprint.id).jar, repack(slice_.content), build_placeholder(slice_.artifact)
+jars = blueprint.with_id(blueprint.id).jar, repack(slice_.content), rename_slice(slice_.content, "-build", {})
 print(*map(checksum, jars))
 """
 

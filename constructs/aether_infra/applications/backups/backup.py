@@ -7,13 +7,14 @@ from typing import Final
 
 from attrs import evolve
 
-from aether_infra.applications.backups.backup_file import Backup
+from aether_infra.applications.backups.backup_file import Backup, remove_builds
 from aether_infra.applications.desired import UNKNOWN, Record, SharedState, Version
 from aether_infra.applications.jars import Slice
 from aether_infra.applications.ledger import is_restored
 from aether_infra.applications.observed import read_desired
 from aether_infra.applications.packaging.resolver import Resolver
 from aether_infra.applications.repository import checksum, download
+from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import CommandError
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ManagementApi, NoResponseError
@@ -55,14 +56,16 @@ def _download_all(api: ManagementApi) -> Backup:
             jars |= _download_version(api, version)
             previous[name] = version
         except _UnsettledError as error:
-            report(f"warning: the backup lacks the rollback target {version.id}, because {error}")
+            report(
+                f"warning: the backup lacks the rollback target {strip_builds(version.id)}, because {error}"
+            )
     for version in record.current.values():
         jars |= _download_version(api, version) | _download_unrecorded(api, version)
     backup = Backup(evolve(record, previous=previous), jars)
     libraries = _download_libraries(api, backup)
     if _read_settled_record(api) != record:
         raise _UnsettledError("a deployment has changed the applications")
-    return evolve(backup, jars=jars | libraries)
+    return remove_builds(evolve(backup, jars=jars | libraries))
 
 
 def _read_settled_record(api: ManagementApi) -> Record:
@@ -84,7 +87,9 @@ def _download_version(api: ManagementApi, version: Version) -> dict[str, bytes]:
         if content and entry.sha1 in {UNKNOWN, checksum(content)}:
             jars[entry.stored] = content
         elif entry.sha1 != UNKNOWN:
-            raise _UnsettledError(f"the cluster does not have the recorded JAR of {entry.artifact}")
+            raise _UnsettledError(
+                f"the cluster does not have the recorded JAR of {strip_builds(entry.artifact)}"
+            )
         elif not entry.instances and entry.artifact != version.id:
             report(f"warning: the backup lacks the library {entry.artifact}, which the cluster has lost")
     return jars

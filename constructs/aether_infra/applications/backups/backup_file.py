@@ -28,12 +28,14 @@ from aether_infra.applications.jars import (
     ZIP_ERRORS,
     Slice,
     base_of,
+    read_blueprint,
     read_slice,
     repository_path,
 )
 from aether_infra.applications.packaging.package import blueprint_of
-from aether_infra.applications.repository import checksum
-from aether_infra.cluster.protocol import OWN_GROUP
+from aether_infra.applications.renaming import original_blueprint, original_jar
+from aether_infra.applications.repository import checksum, coordinates_of
+from aether_infra.cluster.protocol import OWN_GROUP, strip_builds
 from aether_infra.errors import ConfigError, OutputError, Problem
 
 ROOT: Final = "applications"
@@ -91,6 +93,39 @@ def with_distinct_id(version: Version) -> Version:
     id_ = f"{version.id}-blueprint"
     others = [entry for entry in version.entries if entry.instances or entry.artifact != version.id]
     return Version(id_, (Entry(id_, 0, 0, UNKNOWN, id_), *others))
+
+
+def remove_builds(backup: Backup) -> Backup:
+    """Replace the suffixes that the nodes use, and the renamed JARs, by the user's own versions: see `builds.py`."""
+    record = backup.record
+    if strip_builds(str(record)) == str(record):
+        return backup
+    stored = {entry.stored for version in record.versions for entry in version.entries}
+    jars = {name: content for name, content in backup.jars.items() if name not in stored}
+
+    def restore_entry(version: Version, entry: Entry) -> Entry:
+        name = strip_builds(entry.artifact)
+        content = backup.jars.get(entry.stored)
+        if not content:
+            return entry
+        if entry.sha1 != UNKNOWN:
+            is_blueprint = entry.artifact == version.id
+            content = (
+                original_blueprint(read_blueprint(content)).jar if is_blueprint else original_jar(content)
+            )
+        # The current versions come first, so a rollback target gives way to them.
+        place = name if jars.get(name, content) == content else coordinates_of(content)
+        jars[place] = content
+        sha1 = UNKNOWN if entry.sha1 == UNKNOWN else checksum(content)
+        return evolve(entry, artifact=name, sha1=sha1, stored=place)
+
+    def restore_all(versions: Mapping[str, Version]) -> dict[str, Version]:
+        return {
+            name: Version(strip_builds(each.id), tuple(restore_entry(each, entry) for entry in each.entries))
+            for name, each in versions.items()
+        }
+
+    return Backup(Record(record.generation, restore_all(record.current), restore_all(record.previous)), jars)
 
 
 def pack_backup(backup: Backup) -> bytes:
@@ -260,7 +295,7 @@ def _parse(files: Mapping[str, bytes]) -> Backup:
             jars[library] = files[path]
     if problems:
         raise ConfigError(problems)
-    return Backup(record, jars)
+    return remove_builds(Backup(record, jars))
 
 
 def _read_record(files: Mapping[str, bytes]) -> Record:

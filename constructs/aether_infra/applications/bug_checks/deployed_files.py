@@ -10,8 +10,10 @@ from typing import Final
 from aether_infra.applications import maven
 from aether_infra.applications.desired import UNKNOWN, Entry, Record, Version
 from aether_infra.applications.jars import Blueprint, Slice, read_blueprint, read_slice
+from aether_infra.applications.renaming import original_blueprint, original_jar
 from aether_infra.applications.repository import checksum, download
 from aether_infra.applications.responses import read_settings
+from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import AetherInfraError
 from aether_infra.remote.management_api import ApiError, ManagementApi
 
@@ -47,20 +49,20 @@ class DeployedFiles:
         for entry in entries.values():
             if entry not in self._slices:
                 self._slices[entry] = self._read_slice(entry)
-        return {artifact: self._slices[entry] for artifact, entry in entries.items()}
+        return {strip_builds(artifact): self._slices[entry] for artifact, entry in entries.items()}
 
     def read_blueprint(self, version: Version) -> Blueprint | None:
         """The blueprint of a current or previous version."""
         for entry in version.entries:
             with suppress(AetherInfraError):
                 if entry.artifact == version.id and (content := self._download(entry)):
-                    return read_blueprint(content)
+                    return original_blueprint(read_blueprint(content))
         return None
 
     def _read_slice(self, entry: Entry) -> Slice | None:
         with suppress(AetherInfraError):
             if content := self._download(entry):
-                return read_slice(content, entry.artifact)
+                return read_slice(original_jar(content), strip_builds(entry.artifact))
         return None
 
     def _download(self, entry: Entry) -> bytes | None:

@@ -29,6 +29,7 @@ from aether_infra.applications.jars import RUNTIME_GROUP, Blueprint, Slice, base
 from aether_infra.applications.migration_scripts import Script, list_scripts
 from aether_infra.applications.repository import download
 from aether_infra.cluster.dialects import Bug
+from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import Problem
 from aether_infra.progress import report
 from aether_infra.remote.deployment import DeployedCluster
@@ -160,7 +161,7 @@ def _check_omitted_migrations(deployed: DeployedFiles, blueprint: Blueprint) -> 
         and (running := deployed.read_blueprint(version))
         and running.datasources
     ):
-        message = f"runs no migrations, although {version.id} has some"
+        message = f"runs no migrations, although {running.id} has some"
         yield Defect(Problem(blueprint.name, message, "to run new ones, pass the blueprint JAR instead"))
 
 
@@ -169,7 +170,9 @@ def _read_scripts(deployed: DeployedFiles, version: Version | None) -> list[Scri
         return []
     blueprint = deployed.read_blueprint(version)
     if not blueprint:
-        report(f"note: cannot compare the migrations with those of {version.id}: its JAR cannot be read")
+        report(
+            f"note: cannot compare the migrations with those of {strip_builds(version.id)}: its JAR cannot be read"
+        )
     return list_scripts(blueprint) if blueprint else []
 
 

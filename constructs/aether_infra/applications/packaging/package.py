@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from attrs import evolve, frozen
+from attrs import evolve, field, frozen
 
 from aether_infra.applications import bug_checks, repository
 from aether_infra.applications.desired import UNKNOWN, Entry, Version
@@ -27,9 +27,11 @@ from aether_infra.applications.jars import (
 from aether_infra.applications.packaging import limits
 from aether_infra.applications.packaging.resolver import Resolver
 from aether_infra.applications.packaging.stages import find_late_subscribers, find_stages
+from aether_infra.applications.renaming import original_blueprint, original_jar
 from aether_infra.applications.repository import checksum, download
 from aether_infra.applications.responses import Route
 from aether_infra.cluster.dialects import Bug, Dialect
+from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import CommandError, ConfigError, Problem
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ManagementApi
@@ -55,6 +57,8 @@ class Package:
     """The bytes of its slices' JARs, as far as they are known."""
     late_subscribers: Sequence[str] = ()
     """The slices that can miss events while the version starts, unless another build of them runs."""
+    slices: Mapping[str, Slice | None] = field(factory=dict)
+    """Those of a version that is about to start, without suffixes. None means that only the nodes have the JAR."""
 
     @property
     def load_seconds(self) -> int:
@@ -79,6 +83,7 @@ def build(
     old: Version | None,
     core_nodes: int,
     *,
+    previous: Version | None = None,
     review: Review | None = None,
 ) -> Package:
     """Describe a new version. A rebuilt JAR with unchanged content is treated as the running one.
@@ -87,7 +92,7 @@ def build(
         ConfigError: the cluster cannot run it. The error lists every problem.
         CommandError: the nodes cannot load one of its slices.
     """
-    resolver = Resolver(api)
+    resolver = Resolver(api, [name for each in (previous, old) if each for name in each.slices])
     resolver.problems += limits.check_blueprint(api.dialect, blueprint)
     jars = _resolve_all(resolver, api.dialect, blueprint, slices, old)
     known = [jar for jar in jars.values() if jar]
@@ -117,7 +122,9 @@ def build(
     uploads = resolver.uploads | dict.fromkeys(placeholders, EMPTY_JAR)
     routes = [route for jar in known for route in jar.routes] if all(jars.values()) else None
     size = sum(len(jar.content) for jar in known)
-    return Package(Version(blueprint.id, entries), blueprint, uploads, routes, size, start.late_subscribers)
+    stored_slices = {name: resolver.as_stored(jar) for name, jar in jars.items()}
+    version = Version(blueprint.id, entries)
+    return Package(version, blueprint, uploads, routes, size, start.late_subscribers, stored_slices)
 
 
 def _resolve_all(
@@ -125,7 +132,7 @@ def _resolve_all(
 ) -> dict[str, Slice | None]:
     """The slices of a blueprint and those that they call, by artifact. None means that only the nodes have the JAR."""
     given = {each.artifact: each for each in slices}
-    running = old.slices if old else {}
+    running = {*map(strip_builds, old.slices)} if old else set()
     jars: dict[str, Slice | None] = {}
     pending = list(blueprint.instances)
     for artifact in pending:
@@ -201,7 +208,7 @@ def upload(api: ManagementApi, new: Package) -> None:
     """Store the JARs and the blueprint of a version in the cluster's repository."""
     for artifact, content in new.jars.items():
         if artifact in new.version.slices:
-            report(f"Uploading {artifact}, {len(content) / 1024:,.1f} KiB")
+            report(f"Uploading {strip_builds(artifact)}, {len(content) / 1024:,.1f} KiB")
         repository.upload(api, content, artifact)
     repository.upload(api, new.blueprint.jar, new.version.id)
 
@@ -241,11 +248,11 @@ def _lacks_blueprint(jar: bytes) -> bool:
 
 
 def restore(api: ManagementApi, version: Version) -> Package:
-    """Download a recorded version. Raises an AetherInfraError if the nodes can no longer run it."""
-    found = load(api, version, [each.artifact for each in version.entries])
+    """Download a recorded version without its suffixes. Raises an AetherInfraError if the nodes cannot run it."""
+    found = _remove_builds(load(api, version, [each.artifact for each in version.entries]))
     resolver = Resolver(api)
     slices = {}
-    for artifact, entry in version.slices.items():
+    for artifact, entry in found.version.slices.items():
         content = found.jars.get(artifact)
         if not content and entry.sha1 != UNKNOWN:
             raise CommandError(f"the cluster no longer has the recorded JAR of {artifact}")
@@ -253,7 +260,7 @@ def restore(api: ManagementApi, version: Version) -> Package:
         slices[artifact] = resolver.resolve(artifact, given, may_exist=False)
     own = [entry for entry in version.entries if entry.artifact == version.id and entry.sha1 != UNKNOWN]
     if own and own[0].sha1 != checksum(download(api, own[0].stored) or b""):
-        raise CommandError(f"the cluster no longer has the recorded JAR of {version.id}")
+        raise CommandError(f"the cluster no longer has the recorded JAR of {found.version.id}")
     # Before 0.14.0, the recorded stages ignored events.
     if all(slices.values()) and any(jar and jar.publications for jar in slices.values()):
         start = _plan_start(api, found.blueprint, slices, is_first=False)
@@ -261,10 +268,24 @@ def restore(api: ManagementApi, version: Version) -> Package:
         entries = tuple(
             evolve(each, stage=start.stages.get(each.artifact, 0)) for each in found.version.entries
         )
-        found = evolve(found, version=Version(version.id, entries), late_subscribers=start.late_subscribers)
+        found = evolve(
+            found, version=Version(found.version.id, entries), late_subscribers=start.late_subscribers
+        )
     resolver.check()
     jars = {**found.jars, **resolver.uploads}
-    return evolve(found, jars=jars, size=sum(map(len, jars.values())))
+    stored_slices = {name: resolver.as_stored(jar) for name, jar in slices.items()}
+    return evolve(found, jars=jars, size=sum(map(len, jars.values())), slices=stored_slices)
+
+
+def _remove_builds(loaded: Package) -> Package:
+    blueprint = original_blueprint(loaded.blueprint)
+    jars = {strip_builds(name): original_jar(content) for name, content in loaded.jars.items()}
+    entries = [_entry_of(blueprint.id, blueprint)]
+    for entry in loaded.version.entries[1:]:
+        name = strip_builds(entry.artifact)
+        sha1 = checksum(jars[name]) if name != entry.artifact and name in jars else entry.sha1
+        entries.append(evolve(entry, artifact=name, sha1=sha1, stored=name))
+    return Package(Version(blueprint.id, tuple(entries)), blueprint, jars)
 
 
 def put_back(api: ManagementApi, old: Package, new: Package) -> None:

@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
+from attrs import evolve
+
 from aether_infra.applications import bug_checks, maven, responses
 from aether_infra.applications.jars import Slice, read_slice, same_content
 from aether_infra.applications.packaging import limits
 from aether_infra.applications.packaging.uploads import UploadRules
+from aether_infra.applications.renaming import original_jar
 from aether_infra.applications.repository import checksum, download
 from aether_infra.cluster.dialects import Bug
+from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import CommandError, ConfigError, Problem
 from aether_infra.progress import report
 from aether_infra.remote.management_api import ManagementApi
@@ -24,8 +30,11 @@ class Resolver:
         checksums: of the JARs that are or will be in the cluster's repository, which the nodes save.
     """
 
-    def __init__(self, api: ManagementApi) -> None:
+    def __init__(self, api: ManagementApi, recorded: Iterable[str] = ()) -> None:
+        """`recorded` are the coordinates of slices in the record. Of several builds, the last one counts."""
         self._api = api
+        self._builds = {strip_builds(name): name for name in recorded}
+        self._stored: dict[str, bytes] = {}
         self.rules = UploadRules(api)
         self._settings = responses.read_settings(api)
         repositories = maven.list_repositories(self._settings)
@@ -46,6 +55,10 @@ class Resolver:
             self.problems += bug_checks.check_unseen_slice(self._api.dialect, self._settings, artifact)
         return jar
 
+    def as_stored(self, jar: Slice | None) -> Slice | None:
+        """A slice that `resolve` has returned, with the bytes that have its checksum."""
+        return evolve(jar, content=self._stored.get(jar.artifact, jar.content)) if jar else None
+
     def check(self) -> None:
         """Raise a ConfigError that lists every problem, if there is one."""
         if self.problems:
@@ -53,18 +66,24 @@ class Resolver:
 
     def _from_cluster(self, artifact: str, given: Slice | None, *, may_exist: bool) -> Slice | None:
         is_needed = may_exist or not given or self.rules.may_have_other_layout(given)
-        stored = download(self._api, artifact) if is_needed else None
+        stored = self._download(artifact) if is_needed else None
         if given and not (stored and same_content(stored, given.content)):
             return self._add_upload(given)
         if not stored:
             return None
+        self._stored[artifact] = stored
         self.checksums[artifact] = checksum(stored)
         return given or read_slice(stored, artifact)
+
+    def _download(self, artifact: str) -> bytes | None:
+        build = self._builds.get(artifact, artifact)
+        content = download(self._api, build)
+        return original_jar(content) if content and build != artifact else content
 
     def _add_upload(self, jar: Slice) -> Slice:
         self.problems += self.rules.check_size(jar)
         content = self.rules.lay_out(jar)
-        self.uploads[jar.artifact] = content
+        self.uploads[jar.artifact] = self._stored[jar.artifact] = content
         self.checksums[jar.artifact] = checksum(content)
         return jar
 

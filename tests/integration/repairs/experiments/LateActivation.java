@@ -13,9 +13,13 @@ import org.pragmatica.aether.slice.kvstore.AetherValue.*;
 import org.pragmatica.cluster.state.kvstore.KVCommand;
 import org.pragmatica.cluster.state.kvstore.KVStoreNotification.*;
 import org.pragmatica.consensus.topology.QuorumStateNotification;
+import org.pragmatica.lang.Option;
 import org.pragmatica.lang.Promise;
 
-/** During the start of a blueprint, the write that activates an instance arrives after the one that unloads it. */
+/**
+ * During the start of a blueprint, the write that activates an instance arrives after the one that unloads it. Once the
+ * instance runs, consensus repeats the write that it is activating.
+ */
 @SuppressWarnings({"rawtypes", "unchecked"})
 final class LateActivation implements Callable<Map<String, Number>> {
     private static final Artifact SLICE = SingleLeader.artifact("store", 1);
@@ -23,6 +27,7 @@ final class LateActivation implements Callable<Map<String, Number>> {
 
     private final SingleLeader leader = new SingleLeader();
     private final AtomicReference<List<LoadedSlice>> loaded = new AtomicReference<>(List.of());
+    private final AtomicReference<Object> bridge = new AtomicReference<>();
 
     public Map<String, Number> call() throws Exception {
         startNode();
@@ -33,11 +38,21 @@ final class LateActivation implements Callable<Map<String, Number>> {
 
         leader.commit(write(SliceState.ACTIVATE));
         require(() -> commitAndRead() == SliceState.ACTIVE || !hasBlueprint());
-        return Map.of("blueprints", hasBlueprint() ? 1 : 0, "active_instances", commitAndRead() == SliceState.ACTIVE ? 1 : 0);
+        if (!hasBlueprint()) {
+            return Map.of("blueprints", 0);
+        }
+
+        Thread.sleep(500); // for the last writes of the activation
+        leader.commit();
+        leader.commit(write(SliceState.ACTIVATING));
+        return Map.of("blueprints", 1, "active_instances", Lab.waitFor(3, () -> commitAndRead() == SliceState.ACTIVE) ? 1 : 0);
     }
 
     private void startNode() {
-        var handler = Lab.fake(InvocationHandler.class, Map.of("registerSlice", _ -> null, "unregisterSlice", _ -> null));
+        var handler = Lab.fake(InvocationHandler.class, Map.of(
+            "registerSlice", arguments -> bridge.getAndSet(arguments[1]),
+            "unregisterSlice", _ -> bridge.getAndSet(null),
+            "localSlice", _ -> Option.option(bridge.get())));
         var node = NodeDeploymentManager.nodeDeploymentManager(
             SingleLeader.NODE, leader.router, createStore(), leader.cluster, leader.state, handler);
         leader.router.addRoute(ValuePut.class, (ValuePut put) -> {

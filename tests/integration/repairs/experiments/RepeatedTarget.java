@@ -12,7 +12,7 @@ import org.pragmatica.cluster.state.kvstore.KVCommand;
 final class RepeatedTarget implements Callable<Map<String, Number>> {
     private static final SliceTargetKey SLICE = new SliceTargetKey(SingleLeader.artifact("store", 1).base());
 
-    private final SingleLeader leader = new SingleLeader();
+    private final SingleLeader leader = new SingleLeader(3);
 
     public Map<String, Number> call() {
         leader.commit(SingleLeader.deploy(1));

@@ -29,10 +29,16 @@ final class SingleLeader {
     final KVStore<AetherKey, AetherValue> state = new KVStore<>(router, null, null);
     final ClusterNode cluster = Lab.fake(ClusterNode.class, Map.of("apply", arguments -> submit((List) arguments[0])));
     private final Queue<KVCommand> pending = new ArrayDeque<>();
+    private final ClusterDeploymentManager leader;
 
     SingleLeader() {
-        var topology = Lab.fake(TopologyManager.class, Map.of("topology", _ -> List.of(NODE), "isPassive", _ -> false));
-        var leader = ClusterDeploymentManager.clusterDeploymentManager(
+        this(1);
+    }
+
+    /** The other nodes of a larger cluster are down. */
+    SingleLeader(int size) {
+        var topology = Lab.fake(TopologyManager.class, Map.of("topology", _ -> List.of(NODE), "isPassive", _ -> false, "clusterSize", _ -> size));
+        leader = ClusterDeploymentManager.clusterDeploymentManager(
             NODE, cluster, state, router, List.of(NODE), topology, ClusterDeploymentManager.DeploymentAtomicity.ALL_OR_NOTHING, 3, null);
         router.addRoute(ValuePut.class, (ValuePut put) -> {
             switch (put.cause().key()) {
@@ -50,7 +56,11 @@ final class SingleLeader {
                 default -> { }
             }
         });
-        leader.onLeaderChange(new LeaderChange(Option.some(NODE), true));
+        setLeader(true);
+    }
+
+    void setLeader(boolean isLeader) {
+        leader.onLeaderChange(new LeaderChange(isLeader ? Option.some(NODE) : Option.none(), isLeader));
     }
 
     private synchronized Promise<List<Object>> submit(List<KVCommand> commands) {

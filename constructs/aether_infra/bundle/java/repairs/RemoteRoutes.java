@@ -1,8 +1,13 @@
 package repairs;
 
+import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
+import org.pragmatica.aether.artifact.Artifact;
+import org.pragmatica.aether.http.AppHttpServerImpl;
+import org.pragmatica.aether.http.HttpRoutePublisherImpl;
+import org.pragmatica.aether.http.HttpRouteRegistry;
 import org.pragmatica.aether.http.HttpRouteRegistry$1httpRouteRegistry;
 import org.pragmatica.aether.http.HttpRouteRegistry.RouteInfo;
 import org.pragmatica.aether.slice.kvstore.AetherKey.NodeRoutesKey;
@@ -11,10 +16,25 @@ import org.pragmatica.cluster.state.kvstore.KVCommand;
 import org.pragmatica.cluster.state.kvstore.KVStoreNotification.ValuePut;
 import org.pragmatica.cluster.state.kvstore.KVStoreNotification.ValueRemove;
 import org.pragmatica.consensus.NodeId;
+import org.pragmatica.lang.Promise;
 
-/** Keeps a node's other routes in the forwarding table when one of its slices stops. Aether removes all of them. */
+/** Lets a node forward the requests for a slice that it lacks. When any slice stops, Aether forgets all routes of that node. */
 public final class RemoteRoutes {
     private static final Map<NodeRoutesKey, NodeRoutesValue> PUBLISHED = new ConcurrentHashMap<>();
+    private static volatile AppHttpServerImpl server;
+
+    public static List<RouteInfo> list(HttpRouteRegistry registry, AppHttpServerImpl caller) {
+        server = caller;
+        return registry.allRoutes();
+    }
+
+    /** The table omits the routes that this node serves. Aether would add them only once the stop has been written. */
+    public static Promise<?> stopServing(HttpRoutePublisherImpl publisher, Artifact slice, List<?> routes) {
+        if (server != null) {
+            server.rebuildRouter();
+        }
+        return publisher.unpublishRoutesFromCluster(slice, routes);
+    }
 
     public static KVCommand.Put publish(ValuePut change) {
         PUBLISHED.put((NodeRoutesKey) change.cause().key(), (NodeRoutesValue) change.cause().value());

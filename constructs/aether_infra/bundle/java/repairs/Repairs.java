@@ -122,6 +122,7 @@ final class Repairs {
             patcher.redirect(leader, "BlueprintId.equals", 1, "Versions.mayShare");
             patcher.redirect(leader, state + "$Active.handleAppBlueprintRemoval", 1, "Versions.delete");
             patcher.redirect(leader, state + "$Active.rollbackBlueprintForArtifact", 1, "Versions.rollBack");
+            patcher.redirect(leader, state + "$Active.cleanupOrphanedSliceEntries", 2, "Versions.removeOrphans");
             patcher.redirect(manager + "1clusterDeploymentManager", state + ".onSliceTargetRemove", 1, "Versions.removeTarget");
         }
         if (isWanted.test("routes")) {
@@ -129,6 +130,14 @@ final class Repairs {
             patcher.redirect(AETHER + "http/" + registry, "KVStoreNotification$ValuePut.cause", 2, "RemoteRoutes.publish");
             patcher.redirect(AETHER + "http/" + registry, "KVStoreNotification$ValueRemove.cause", 1, "RemoteRoutes.unpublish");
             patcher.redirect(AETHER + "http/" + registry, registry + ".removeNodeFromAllRoutes", 1, "RemoteRoutes.removeNode");
+            patcher.redirect(AETHER + "http/AppHttpServerImpl", "HttpRouteRegistry.allRoutes", 1, "RemoteRoutes.list");
+            patcher.redirect(AETHER + "http/HttpRoutePublisherImpl", "HttpRoutePublisherImpl.unpublishRoutesFromCluster", 1, "RemoteRoutes.stopServing");
+        }
+        if (isWanted.test("started")) {
+            final String node = "NodeDeploymentManager$NodeDeploymentState$ActiveNodeDeploymentState";
+            final String leader = "ClusterDeploymentManager$ClusterDeploymentState$Active";
+            patcher.redirect(AETHER + "deployment/node/" + node, node + ".processStateTransition", 1, "StartedInstances.observe");
+            patcher.redirect(AETHER + "deployment/cluster/" + leader, leader + ".executeStuckRemediation", 1, "StartedInstances.reset");
         }
         if (isWanted.test("activations")) {
             final String node = "NodeDeploymentManager$NodeDeploymentState$ActiveNodeDeploymentState";

@@ -36,7 +36,7 @@ public final class Targets {
         return new KVCommand.Remove(key);
     }
 
-    private static boolean isDeleted(Active leader, Option<BlueprintId> owner) {
+    static boolean isDeleted(Active leader, Option<BlueprintId> owner) {
         return !owner.isEmpty() && leader.kvStore().get(new AppBlueprintKey(owner.unwrap())).isEmpty();
     }
 }

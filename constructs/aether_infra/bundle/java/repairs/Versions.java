@@ -2,6 +2,7 @@ package repairs;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Predicate;
 import org.pragmatica.aether.artifact.Artifact;
 import org.pragmatica.aether.deployment.cluster.ClusterDeploymentManager.Blueprint;
 import org.pragmatica.aether.deployment.cluster.ClusterDeploymentManager.ClusterDeploymentState;
@@ -71,13 +72,30 @@ public final class Versions {
         return false;
     }
 
-    /** Stops the slices that no other blueprint lists, and gives each target to the version that remains. */
     public static void delete(Active leader, AppBlueprintKey key) {
         leader.inFlightBlueprints().remove(key.blueprintId());
+        release(leader, owner -> owner.equals(Option.some(key.blueprintId())));
+        leader.handleAppBlueprintRemoval(key);
+    }
+
+    /** A leader that dies can miss a change of a blueprint. The next one would keep the slices and targets as they are. */
+    public static void removeOrphans(Active leader) {
+        release(leader, owner -> Targets.isDeleted(leader, owner));
+        for (Blueprint slice : leader.blueprints().values()) {
+            var key = new SliceTargetKey(slice.artifact().base());
+            if (!slice.owner().isEmpty() && leader.kvStore().get(key).isEmpty()) {
+                leader.submitBatch(List.of(Targets.restore(leader, key)));
+            }
+        }
+        leader.cleanupOrphanedSliceEntries();
+    }
+
+    /** Stops the slices of some owners that no other blueprint lists, and gives each target to the version that remains. */
+    private static void release(Active leader, Predicate<Option<BlueprintId>> isGone) {
         var targets = new ArrayList<KVCommand>();
         for (Blueprint slice : List.copyOf(leader.blueprints().values())) {
             Artifact artifact = slice.artifact();
-            if (slice.owner().equals(Option.some(key.blueprintId())) && !leader.activeRoutings().contains(artifact.base())) {
+            if (isGone.test(slice.owner()) && !leader.activeRoutings().contains(artifact.base())) {
                 if (leader.blueprints().compute(artifact, (_, _) -> findInBlueprints(leader, artifact)) == null) {
                     leader.issueDeallocationCommands(artifact);
                 }
@@ -85,7 +103,6 @@ public final class Versions {
             }
         }
         leader.submitBatch(targets);
-        leader.handleAppBlueprintRemoval(key);
     }
 
     private static Blueprint findInBlueprints(Active leader, Artifact artifact) {

@@ -26,7 +26,7 @@ feed_watchdog() { # seconds
 }
 # Unlike `sleep` alone, this lets a trap run at once.
 pause() { # seconds
-    feed_watchdog "$1"
+    feed_watchdog "${1%.*}"
     sleep "$1" &
     wait $!
 }

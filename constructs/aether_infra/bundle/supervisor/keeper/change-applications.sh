@@ -1,7 +1,7 @@
 # Carry out the actions that `plan-applications.awk` plans.
 #
 # Reads: API_DEPLOY_BLUEPRINT API_SCALE APPLICATIONS FAST_INTERVAL KEY_APPLIED KEY_DESIRED KEY_EPOCH
-#   OWN_GROUP SUPERVISOR UPDATES_IN_PLACE record
+#   OWN_GROUP REPAIRS SUPERVISOR UPDATES_IN_PLACE connected_count record
 # Sets: record
 
 # Writes the next generation of `record`, with the running versions of some applications.
@@ -22,7 +22,8 @@ has_blueprint() { # `have` facts, id
     echo "$1" | grep -qF "have $2 "
 }
 stage_slices() { # record, application, last stage or `all`
-    wanted_slices "$1" | awk -v id="$2" -v last="$3" -f "$SUPERVISOR/keeper/select-stage.awk"
+    wanted_slices "$1" |
+        awk -v id="$2" -v last="$3" -v nodes="$connected_count" -v repairs="$REPAIRS" -f "$SUPERVISOR/keeper/select-stage.awk"
 }
 send_stage() { # record, application, last stage or `all`, and '' if the autoscaler may lower the counts
     stage_slices "$@" | apply_blueprint "$2" ${4+"$4"}

@@ -1,12 +1,13 @@
 # The leader's work: make the cluster's applications match the record.
 #
-# Reads: API_WRITE_ONCE KEY_APPLIED KEY_DESIRED OWN_GROUP REPLACING SUPERVISOR connected_count have locks overrides
-#   record
+# Reads: API_WRITE_ONCE KEY_APPLIED KEY_DESIRED OWN_GROUP REPAIRS REPLACING SUPERVISOR connected_count have locks
+#   overrides record
 # Sets: connected_count have is_changing
 
 # Reads facts, and prints actions.
 plan_applications() { # `yes` if the record has been applied
-    awk -v is_applied="$1" -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
+    awk -v is_applied="$1" -v repairs="$REPAIRS" \
+        -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
         -f "$SUPERVISOR/keeper/read-facts.awk" -f "$SUPERVISOR/keeper/plan-applications.awk" |
         sed 's/ $//' | sort
 }

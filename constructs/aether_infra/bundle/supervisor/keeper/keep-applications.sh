@@ -3,11 +3,11 @@
 # /tmp/kept  exists after the first round for a process
 #
 # Reads: API_BLUEPRINTS API_CONFIG API_CONFIG_OVERRIDES API_SLICES FAST_INTERVAL FULL_ROUND_INTERVAL INTERVAL_SECONDS
-#   KEY_CHECKED KEY_EXPIRED KEY_LOCK KEY_NODE KEY_PROBE NODE_ID expired_locks is_changing java lagging_since leader
+#   KEY_CHECKED KEY_DESIRED KEY_EXPIRED KEY_LOCK KEY_NODE KEY_PROBE NODE_ID RECORD_POLLS RECORD_POLL_INTERVAL UNLOCKED expired_locks is_changing java lagging_since leader
 #   locks members own_address planned_since record record_copy saved storage uploaded_by
 # Sets: is_changing last_locks
 
-last_leader='' is_changing=no
+last_leader='' is_changing=no has_seen_lock=no
 # Aether lists this among its settings, so the CLI knows that it must wait for the first reports: see `ledger.py`.
 export AETHER_INFRA_KEEPER=true
 
@@ -39,13 +39,16 @@ keep_applications() { # the leader's id, the ids of the connected nodes
     if [ "$1" = "$NODE_ID" ]; then remove_expired_locks || return; fi
     exchange_record || return
     if [ -n "$locks" ]; then
-        is_changing=yes
+        is_changing=yes has_seen_lock=yes
         forget_plans
         forget_actions
         return
     fi
     reports=$(for id in $2; do override "$KEY_NODE.$id"; done)
-    if [ "$saved" = "$record" ] && is_settled "$record" "$reports"; then maintain_jars "$record"; fi
+    if [ "$saved" = "$record" ] && is_settled "$record" "$reports"; then
+        maintain_jars "$record"
+        if [ "$has_seen_lock" = no ] || retire_failed_jars "$record"; then has_seen_lock=no && touch "$UNLOCKED"; fi
+    fi
     repeat_record "$record" "$reports"
     if [ "$1" = "$NODE_ID" ]; then lead_applications "$2" "$reports"; fi
 }
@@ -79,7 +82,7 @@ keep_node_applications() {
     done
 }
 
-# The leader ends its pause when a deployment starts, so that it can take over quickly if the CLI is killed.
+# A deployment ends the pause, because the CLI waits for the nodes to save its record.
 pause_until_locked() {
     paused_seconds=$FAST_INTERVAL
     while pause "$FAST_INTERVAL" && [ "$paused_seconds" -lt "$INTERVAL_SECONDS" ]; do
@@ -88,12 +91,23 @@ pause_until_locked() {
         paused_seconds=$((paused_seconds + FAST_INTERVAL))
     done
 }
+# A whole round costs too much to repeat it this often.
+pause_until_recorded() {
+    polls=0
+    while [ $((polls += 1)) -le "$RECORD_POLLS" ] && pause "$RECORD_POLL_INTERVAL"; do
+        response=$(get 127.0.0.1 "$API_CONFIG_OVERRIDES") || return
+        case $response in
+        *"\"$KEY_DESIRED\":\"$record\""*) ;;
+        *"\"$KEY_DESIRED\":"*) return ;;
+        esac
+    done
+}
 await_next_round() {
-    if [ "$is_changing" = yes ]; then
+    if [ -n "$locks" ] && [ -e /tmp/connected ]; then
+        pause_until_recorded
+    elif [ "$is_changing" = yes ]; then
         pause "$FAST_INTERVAL"
-    elif [ "$last_leader" = "$NODE_ID" ]; then
-        pause_until_locked
     else
-        pause "$INTERVAL_SECONDS"
+        pause_until_locked
     fi
 }

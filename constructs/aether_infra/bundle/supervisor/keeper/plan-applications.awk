@@ -1,10 +1,11 @@
 # Print the actions that make the cluster's applications converge on the record, for the facts of `read-facts.awk`.
 #
 # `is_applied` is `yes` if the record has been applied, so that any other blueprint was deployed on purpose.
-# An application waits only for blueprints that have its name or slices.
+# `repairs` is `on` if two versions can run side by side. An application waits only for blueprints that have its name
+# or slices.
 #
-# Applying a blueprint arms Aether's all-or-nothing rollback until each slice has started another instance, which can take
-# until the next restart of a node. If that node cannot load a slice, Aether stops the application on all nodes
+# Without the repairs, applying a blueprint arms Aether's all-or-nothing rollback until each slice has started another
+# instance. If a node then cannot load a slice, Aether stops the application on all nodes
 # (`ClusterDeploymentManager.rollbackBlueprintForArtifact`). So a running application gets its instances from `scale`, and
 # its blueprint again only once every core node runs it.
 #
@@ -18,13 +19,24 @@
 #   scale APPLICATION SLICE COUNT  ask for its missing instances. Aether does not replace one that has failed
 #   evict SLICE                    stop a slice that belongs to no blueprint
 #   wait APPLICATION REASON        nothing can be done yet
-#   ignore APPLICATION             its blueprint is not in the record, but runs nothing.
+#   ignore APPLICATION             its blueprint is not in the record, but runs nothing
 
 function keep_lowest(values, key, value) {
     if (!(key in values) || value < values[key]) values[key] = value
 }
 function keep_highest(values, key, value) {
     if (!(key in values) || value > values[key]) values[key] = value
+}
+
+# Two versions of a slice share one target. Rows without a target are stale, unless both versions have a blueprint.
+function add_other_versions(    application, blueprints, pair, parts) {
+    for (application in has_blueprint) blueprints[without_version(application)]++
+    for (pair in has) {
+        split(pair, parts, SUBSEP)
+        if (blueprints[without_version(parts[1])] > 1 && parts[2] in other_all) {
+            add_instances(parts[2], other_active[parts[2]], other_all[parts[2]], 0, "-")
+        }
+    }
 }
 
 # Blueprints that differ from the record
@@ -37,7 +49,8 @@ function inspect_blueprint(application, slice,    holder) {
 }
 # After an interrupted release, the other version serves until the recorded one runs.
 function is_still_needed(application, current) {
-    return is_applied != "yes" && current != application && is_live[application] && !(application in pending) && is_down[current]
+    if (is_applied == "yes" || current == application || repairs != "on") return 0
+    return is_down[current] && is_live[application] && !(application in pending)
 }
 function foreign_action(application, other,    is_leftover) {
     # From 1.0-rc4 on, an update keeps the old blueprint, and the slices that only it has.
@@ -134,11 +147,7 @@ function plan_recorded(application) {
 }
 
 END {
-    # Without a blueprint, the rows of a version that has no target are stale.
-    for (pair in has) {
-        split(pair, parts, SUBSEP)
-        if (parts[2] in other_all) add_instances(parts[2], other_active[parts[2]], other_all[parts[2]], 0, "-")
-    }
+    add_other_versions()
     for (slice in owner) inspect_wanted(owner[slice], slice)
     for (pair in has) {
         split(pair, parts, SUBSEP)

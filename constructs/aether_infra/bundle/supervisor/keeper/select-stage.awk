@@ -1,3 +1,11 @@
 # Print `SLICE INSTANCES` for the `want` facts of the application `id`, up to the stage `last`, or `all`.
+# Unless `repairs` is `on`, earlier stages leave one of the `nodes` connected core nodes to the last: see
+# `StopThenStart.plan` in `strategies.py`.
 
-$1 == "want" && $2 == id && (last == "all" || $5 <= last) { print $3, $4 }
+function select_slice(application, slice, instances, stage) {
+    if (application != id) return
+    if (last == "all" || (repairs == "on" && stage <= last)) print slice, instances
+    else if (stage <= last) print slice, (nodes > 1 && nodes < instances ? nodes : instances) - 1
+}
+
+$1 == "want" { select_slice($2, $3, $4, $5) }

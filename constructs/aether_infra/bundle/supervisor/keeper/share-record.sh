@@ -1,10 +1,9 @@
 # Every core node's work: keep the newest record both in the cluster and on this node's disk, with its JARs.
 #
-# Each node reports `GENERATION STORAGE SECONDS` in the key `node.ID`: what it has saved, whether it can save, and how long
-# the CLI should wait for it.
+# Each node reports `GENERATION STORAGE UPDATES` in the key `node.ID`: see `NodeReport` in `applications/desired.py`.
 #
-# Reads: API_CONFIG_OVERRIDES APPLICATIONS CORE_MAX DRAIN_CHECKS INTERVAL_SECONDS KEY_ADDRESS KEY_APPLICATIONS
-#   KEY_DESIRED KEY_EPOCH KEY_NODE NODE_ID RECORD RETRY_INTERVAL have jar java lagging_since locks others own_address
+# Reads: API_CONFIG_OVERRIDES APPLICATIONS CORE_MAX KEY_ADDRESS KEY_APPLICATIONS
+#   KEY_DESIRED KEY_EPOCH KEY_NODE NODE_ID RECORD REPAIRS RETRY_INTERVAL have jar java lagging_since locks others own_address
 #   own_host record saved sha1 storage stored uploaded_by
 # Sets: have jar lagging_since own_address record saved sha1 storage stored uploaded_by
 
@@ -53,7 +52,7 @@ try_to_save() { # record
     esac
 }
 report_storage() { # the saved record, `ok` or why this node cannot save
-    report="$(generation_of "$1") $2 $(((DRAIN_CHECKS + 1) * INTERVAL_SECONDS))"
+    if [ "$REPAIRS" = on ]; then report="$(generation_of "$1") $2 0"; else report="$(generation_of "$1") $2 1"; fi
     if [ "$2" != ok ] && [ "$(override "$KEY_NODE.$NODE_ID")" != "$report" ]; then
         log "cannot save the applications in /data: $2"
     fi

@@ -4,11 +4,12 @@
 #
 # Reads: APPLICATIONS DOWNLOAD JAR_TIMEOUT RECORD SUPERVISOR UPLOAD_SECONDS_PER_MIB WHOLE_DOWNLOAD_TIMEOUT jar others
 #   pruned_checksums sha1 stored
-# Sets: APPLICATIONS DOWNLOAD RECORD jar pruned_checksums sha1 stored
+# Sets: APPLICATIONS DOWNLOAD RECORD UNLOCKED jar pruned_checksums sha1 stored
 
 APPLICATIONS=/data/applications
 RECORD=$APPLICATIONS/desired
 DOWNLOAD=/tmp/download.jar
+UNLOCKED=/tmp/unlocked # is as old as the last round before a deployment
 
 # While /data hangs, every access fails at once instead, as on a broken disk.
 avoid_hung_disk() {
@@ -105,4 +106,18 @@ prune_jars() { # record
     done)
     retire_jars "$pruned_checksums" "$(for file in $kept; do compute_checksum "$file"; done)"
     find "$APPLICATIONS" -mindepth 1 -depth -type d -exec rmdir {} + 2>/dev/null
+}
+# A version that has failed to start is never in the record, so `prune_jars` does not know its JARs. They are those that
+# a deployment has added to /tmp, and that are not recorded. Fails while such a version may still run.
+retire_failed_jars() { # record
+    # Without its checksum, a slice that runs would look like one that has failed.
+    if record_rows "$1" | grep -qE '^current [^ ]+ [^ ]+ [1-9][0-9]* [0-9]+ - '; then return 0; fi
+    added_checksums=$(find /tmp/aether-*.jar -newer "$UNLOCKED" -exec ls -i {} + 2>/dev/null | sort -un |
+        while read -r _ file; do compute_checksum "$file"; done)
+    [ -n "$added_checksums" ] || return 0
+    deployed_slices=$(observe_blueprints) && is_unchanged "$1" || return
+    echo "$deployed_slices" | while read -r _ _ slice _; do
+        case $1 in *" $slice "*) ;; *) [ -z "$slice" ] || exit ;; esac
+    done || return
+    retire_jars "$added_checksums" "$(record_rows "$1" | cut -d ' ' -f 6)"
 }

@@ -51,7 +51,7 @@ compose_report() {
     headline="${worker_address:--} $worker_state ${line:-0};$versions"
     public_report="$headline;$problems;$worker_reason$jvm_report"
     read_used_heap
-    heap_report=${jvm_report:+${used_heap_mib:+[used=$used_heap_mib]}}
+    heap_report=${jvm_report:+[used=${used_heap_mib:-0}]}
     worker_report="$headline;$problems;$worker_reason$failure_report$heap_report$jvm_report"
     headline="$headline;$failure_report$heap_report$jvm_report"
     if [ -e /tmp/health/behind ]; then headline="$headline;behind"; fi
