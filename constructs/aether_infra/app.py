@@ -79,7 +79,7 @@ def build_app(
 
 
 def _repeat_url(first: ClusterStack[Any], *workloads: ClusterStack[Any]) -> None:
-    """End a deployment with the URL. Outputs are printed in alphabetical order, and `runtime` fills a screen."""
+    """End a deployment with the URL. Outputs are printed in alphabetical order."""
     description = "The same as application_url"
     output = cast("TerraformOutput", first.node.find_child("output-application_url"))
     first.add_output("url", description, output.value)

@@ -130,7 +130,6 @@ def test_ec2_and_its_provider() -> None:
         aws.Ec2Cluster(stack, "orders", image=IMAGE, network=network, **arguments),
         "alarm_topic_arn: must be in eu-west-1",
         "kms_key_arn: must be an ARN",
-        "network.nat_gateways: is a single point of failure",
         'provider.default_tags."cost center": contains a space',
         'provider.ignore_tags: "aether" matches',
         "zones[2]: is not in eu-west-1",

@@ -166,13 +166,42 @@ def test_init_writes_the_staging_example(cloud: list[str], capsys: pytest.Captur
     assert load_config("aether.toml").tables == load_config(init.STAGING_EXAMPLE).tables
     printed = capsys.readouterr().err
     assert init.FARGATE_COSTS in printed
-    assert "not been tested on Arm" in printed
+    assert "warning" not in printed
+    assert load_config("aether.toml").section("aws").architecture == "x86_64"
 
 
 @pytest.mark.parametrize(
     ("options", "expected"),
     [
-        ("--name qa --architecture x86_64", {"architecture": "x86_64", "cpu": 512, "memory_mib": 1024}),
+        ("", {}),
+        ("--compute ec2 --set cloud.aws.database.version=18", {"version": 18}),
+        ("--staging", {"instance_class": "db.t4g.micro", "standby": False}),
+        (
+            "--staging --set cloud.aws.database.standby=true",
+            {"instance_class": "db.t4g.micro", "standby": True},
+        ),
+    ],
+)
+def test_init_writes_a_database(
+    options: str, expected: dict[str, object], capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert run(["init", "--database", *options.split()]) == 0
+    assert load_config("aether.toml").raw_value("cloud.aws.database") == expected
+    printed = capsys.readouterr().err
+    assert init.DATABASE_COSTS in printed
+    assert "warning" not in printed
+
+
+@pytest.mark.parametrize("other", ["--cloud kubernetes", "--cloud aws --compute eks"])
+def test_init_writes_a_database_only_on_fargate_and_ec2(other: str) -> None:
+    assert run(["init", "--database", *other.split()]) == 2
+    assert run(["init", *other.split()]) == 0
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ("--name qa --architecture arm64", {"architecture": "arm64", "cpu": 512, "memory_mib": 1024}),
         ("--cpu 1024", {"cpu": 1024, "memory_mib": 2048}),
         ("--heap 2g", {"cpu": 512, "memory_mib": 3072}),
         ("--set node.resources.cpu_limit=1", {"cpu": 1024, "memory_mib": 2048}),
@@ -215,7 +244,7 @@ def test_init_gives_the_costs_of_the_default_cluster_too(capsys: pytest.CaptureF
     assert run(["init", "--cloud", "aws"]) == 0
     printed = capsys.readouterr().err
     assert init.FARGATE_COSTS in printed
-    assert "Arm" not in printed
+    assert init.DATABASE_COSTS not in printed
 
 
 def test_init_writes_the_demo_but_overwrites_nothing(capsys: pytest.CaptureFixture[str]) -> None:

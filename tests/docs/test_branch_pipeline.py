@@ -10,6 +10,7 @@ import pytest
 from branch_pipeline import CONFIG, JOBS, PAGE, identify, list_commands
 from doc_pages import ROOT
 
+from aether_infra.cli.init import STAGING_DATABASE
 from aether_infra.cli.main import run
 from aether_infra.clouds import SECTIONS, load_config
 from aether_infra.config.fleet import check_fleet
@@ -71,6 +72,7 @@ def test_a_branch_has_the_size_of_the_staging_example_and_no_warning() -> None:
     for name in ("architecture", "container_insights", "cpu", "max_nodes", "memory_mib"):
         assert getattr(config.section("aws"), name) == getattr(staging.section("aws"), name)
     assert config.node == staging.node
+    assert {path: config.raw_value(path) for path in STAGING_DATABASE} == STAGING_DATABASE
     assert [each for each in config.warnings if "placeholder" not in each.message] == []
 
 

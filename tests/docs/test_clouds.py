@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from aether_infra.cli.doctor import check_executables
-from aether_infra.cli.init import FARGATE_COSTS, STAGING_EXAMPLE
+from aether_infra.cli.init import DATABASE_COSTS, FARGATE_COSTS, STAGING_EXAMPLE
 from aether_infra.clouds import load_config
 from aether_infra.gcp.constructs import gke, vm
 
@@ -38,5 +38,9 @@ def test_readme_costs_match_the_cloud_pages() -> None:
 def test_init_and_readme_quote_the_costs_of_the_aws_page() -> None:
     default, *_, staging = re.findall(r"\*\*(\d+)\*\*", (ROOT / "docs/clouds/aws.md").read_text("utf-8"))
     assert re.findall(r"\d+", FARGATE_COSTS) == [default, staging]
+    [database] = re.findall(
+        r"adds \[about (\d+)].*, or (\d+)", (ROOT / "docs/clouds/aws.md").read_text("utf-8")
+    )
+    assert tuple(re.findall(r"\d+", DATABASE_COSTS)) == database
     for path in (ROOT / "README.md", STAGING_EXAMPLE):
         assert f"about {staging} USD" in path.read_text("utf-8")

@@ -76,7 +76,7 @@ def test_the_planning_role_can_neither_read_the_keys_nor_change_anything() -> No
 
 
 @pytest.mark.emulated
-@pytest.mark.parametrize("role", ["plan", "deploy", "existing-listener"])
+@pytest.mark.parametrize("role", ["plan", "deploy", "database", "existing-listener", "image"])
 def test_iam_accepts_the_policy(role: str) -> None:
     statements = read_policy(role)
     document = {"Version": "2012-10-17", "Statement": statements}

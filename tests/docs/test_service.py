@@ -44,10 +44,7 @@ def test_a_production_example_follows_the_checklist(path: Path) -> None:
     tables = tomllib.loads(path.read_text("utf-8"))
     assert tables["cloud"].keys() >= {"state", "domain"}
     assert "@sha256:" in tables["cloud"]["image"]
-    assert tables["database"]["jdbc_url"].endswith(PARAMETERS)
-    assert tables["database"]["pool_config"] == DATABASE["pool_config"]
+    if "database" not in tables["cloud"].get("aws", {}):
+        assert tables["database"]["jdbc_url"].endswith(PARAMETERS)
+        assert tables["database"]["pool_config"] == DATABASE["pool_config"]
     assert not [each for each in load_config(path).warnings if "placeholder" not in each.message]
-
-
-def test_the_complete_stack_connects_as_documented() -> None:
-    assert PARAMETERS in (ROOT / "apps/shop_stack.py").read_text("utf-8")

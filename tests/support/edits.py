@@ -139,6 +139,9 @@ CONTEXTS: Mapping[str, Values] = {
     "cloud.retiring_nodes": {"cluster.nodes": 5, "min_nodes": 6, "max_nodes": 12},
     "cloud.manager": MANAGER | {"max_nodes": 12},
     "cloud.max_concurrent_requests": {"cloud.image": "ghcr.io/acme/aether-node:1.0.0"},
+    "backups": {"cloud.protect": False},
+    "database": {"database.name": "shop"},
+    "database_security_group": {"database.name": "shop"},
     "manage_dns": {"cloud.domain": "shop.example.com"},
     "min_nodes": {"cluster.nodes": 3, "max_nodes": 12},
     "load_balancer_ip": {"allowed_cidrs": ["10.0.0.0/8"]},
@@ -272,7 +275,9 @@ class Example:
             try:
                 load_config_text(self.to_toml({**self._get_context(key), key: value}))
             except ConfigError as error:
-                return not re.search(rf"(?:{key}|maintenance)\S*: (?:{WRONG_COMPUTE_TYPE})", str(error))
+                return not re.search(
+                    rf"(?:{key}|database|maintenance)\S*: (?:{WRONG_COMPUTE_TYPE})", str(error)
+                )
         return len(self.keys[key].check.choices or ()) != 1
 
     def render(self, values: Values) -> dict[str, Any]:

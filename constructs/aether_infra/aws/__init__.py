@@ -7,6 +7,7 @@ from aether_infra.lazy_imports import import_on_use, read_exports
 if TYPE_CHECKING:
     from aether_infra.aws.constructs.access import NodeAccess as NodeAccess
     from aether_infra.aws.constructs.cluster import AwsCluster as AwsCluster
+    from aether_infra.aws.constructs.database import Database as Database
     from aether_infra.aws.constructs.dns import Domain as Domain
     from aether_infra.aws.constructs.ec2 import Ec2Cluster as Ec2Cluster
     from aether_infra.aws.constructs.eks import EksCluster as EksCluster

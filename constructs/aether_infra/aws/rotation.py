@@ -16,9 +16,7 @@ USER_NAME: Final = ":username:"
 ROTATION_PROBLEM: Final = (
     "is a password that RDS rotates every seven days, but a node reads its secrets only when it starts"
 )
-ROTATION_HINT: Final = (
-    "give the nodes a password in a secret of your own, as in `aether-infra docs shop_stack`"
-)
+ROTATION_HINT: Final = "give the nodes a password in a secret of your own: see `aether-infra docs database`"
 
 
 def is_rotated_by_rds(reference: str) -> bool:

@@ -13,6 +13,7 @@ from aether_infra.config.section import CloudSection
 from aether_infra.progress import printable
 from aether_infra.provisioning.archive import forget_cluster
 from aether_infra.provisioning.destroy import Remains, destroy, open_unprotected
+from aether_infra.remote.preflight import Resource, StoredDatabase
 
 
 @click.command("destroy")
@@ -67,11 +68,19 @@ def command(
         )
         return
     with open_unprotected(section) as target:
+        databases = target.place.preflight.list_databases(target.deployed)
         if is_deployed := bool(target.deployed.resources):
-            ask(f"This deletes {target} with all its data.")
+            ask(" ".join([f"This deletes {target} with all its data.", *map(describe_loss, databases)]))
         remains = destroy(target, force=force)
+    remains.resources += [Resource("database snapshot", each.snapshot) for each in databases if each.snapshot]
     echo(f"Destroyed {target}." if is_deployed else f"The state is empty, and nothing runs of {target}.")
     print_remains(remains)
+
+
+def describe_loss(database: StoredDatabase) -> str:
+    """Say what remains of a database."""
+    remainder = "Only a final snapshot of it remains" if database.snapshot else "No snapshot of it remains"
+    return f"That includes the database {database.name}. {remainder}."
 
 
 def check_name(section: CloudSection, given: str) -> None:

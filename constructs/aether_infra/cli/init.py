@@ -53,9 +53,14 @@ IGNORED: Final = (
 DEMO_BUILD: Final = "demo/target/"
 STAGING_EXAMPLE: Final = ROOT / "apps/examples/aws-staging.toml"
 AWS_COMPUTE: Final = "cloud.aws.compute"
+AWS_DATABASE: Final = "cloud.aws.database"
+STAGING_DATABASE: Final = {f"{AWS_DATABASE}.instance_class": "db.t4g.micro", f"{AWS_DATABASE}.standby": False}
 FARGATE_COSTS: Final = (
-    "Without further settings, a cluster on Fargate costs about 370 USD a month, or 110 with --staging: "
+    "Without further settings, a cluster on Fargate costs about 370 USD a month, or 120 with --staging: "
     "see `aether-infra docs clouds/aws`"
+)
+DATABASE_COSTS: Final = (
+    "Without further settings, the database adds about 100 USD a month, or 15 with --staging"
 )
 
 
@@ -71,6 +76,7 @@ FARGATE_COSTS: Final = (
 @click.option(
     "--staging", is_flag=True, help="Size the cluster for light load at a low price, on AWS Fargate."
 )
+@click.option("--database", is_flag=True, help="Also create a PostgreSQL database, on AWS Fargate or EC2.")
 @click.option("--demo", is_flag=True, help="Also write a demo application to demo/, built and as source.")
 @output_option(type=FILE, default="aether.toml", help="File to create.")
 @click.option("--force", is_flag=True, help="Overwrite an existing file.")
@@ -84,6 +90,7 @@ def command(
     *,
     admin_cidr: str | None,
     staging: bool,
+    database: bool,
     demo: bool,
     force: bool,
     yes: bool,
@@ -95,7 +102,7 @@ def command(
     aether-infra init
     aether-infra init --cloud kubernetes --single-host --demo --yes
     aether-infra init --cloud aws --name orders --region eu-west-1 --yes
-    aether-infra init --staging --yes
+    aether-infra init --staging --database --yes
     aether-infra init --cloud gcp --project orders-prod --set cloud.domain=orders.example.com --yes
 
     Each key of the cloud's table and of [cloud], [cluster] and [node] is also available as an option, such as
@@ -106,7 +113,7 @@ def command(
         raise click.UsageError(f"{output} exists: choose another file with -o, or overwrite it with --force")
     demo_files = plan_demo(output.parent / "demo", force=force) if demo else {}
     ask = sys.stdin.isatty() and not yes
-    cloud = choose_cloud(cloud, staging=staging, ask=ask)
+    cloud = choose_cloud(cloud, staging=staging, database=database, ask=ask)
     class_ = SECTIONS[cloud]()
     preflight = CLOUDS[cloud].load_class("preflight")
     settings += tuple(read_options(others, cloud))
@@ -116,6 +123,8 @@ def command(
     preset = read_staging(given) if staging else {}
     if staging:
         given[AWS_COMPUTE] = preset[AWS_COMPUTE]
+    if database:
+        preset |= STAGING_DATABASE if staging else {AWS_DATABASE: {}}
     given = preset | given | ask_questions(class_, preflight, given, preset, ask=ask)
     given.setdefault("cloud.image", DEFAULT_IMAGE)  # so that a later default does not upgrade Aether
     compute = given.get(f"cloud.{cloud}.compute", keys_of(class_)["compute"].default)
@@ -124,14 +133,19 @@ def command(
     access = choose_access(class_, preflight, str(compute), given, admin_cidr, ask=ask)
     config = build_config(cloud, keep_management_private(cloud, access, given) | given)
     write_files(output, config, demo_files)
-    print_next_steps(output, config, cloud, staging=staging)
+    print_next_steps(output, config, cloud)
 
 
-def choose_cloud(cloud: str | None, *, staging: bool, ask: bool) -> str:
+def choose_cloud(cloud: str | None, *, staging: bool, database: bool, ask: bool) -> str:
     """Return the cloud that the options name or imply, or prompt for it."""
-    if staging and cloud not in {None, "aws"}:
-        raise click.UsageError(f"--staging exists only for AWS, not for {cloud}: omit --staging or --cloud")
-    if staging:
+    if options := " and ".join(
+        name for name, given in (("--staging", staging), ("--database", database)) if given
+    ):
+        if cloud not in {None, "aws"}:
+            verb = "exist" if staging and database else "exists"
+            raise click.UsageError(
+                f"{options} {verb} only for AWS, not for {cloud}: omit {options} or --cloud"
+            )
         return "aws"
     if not cloud and not ask:
         raise click.UsageError(f"--cloud is missing: {', '.join(CLOUDS)}")
@@ -170,7 +184,7 @@ def write_files(output: Path, config: AetherConfig, demo_files: Mapping[Path, by
         demo_file.write_bytes(content)
 
 
-def print_next_steps(output: Path, config: AetherConfig, cloud: str, *, staging: bool) -> None:
+def print_next_steps(output: Path, config: AetherConfig, cloud: str) -> None:
     """Print the new configuration's warnings and costs, and the commands that follow."""
     section = config.section(cloud)
     for warning in config.warnings:
@@ -183,10 +197,8 @@ def print_next_steps(output: Path, config: AetherConfig, cloud: str, *, staging:
         )
     if section.compute == "fargate":
         report(FARGATE_COSTS)
-    if staging and config.raw_value("cloud.aws.architecture") == "arm64":
-        report(
-            'The nodes need an Arm image, and have not been tested on Arm. For x86, set architecture = "x86_64"'
-        )
+    if config.has_key(AWS_DATABASE):
+        report(DATABASE_COSTS)
     file = "" if output == Path("aether.toml") else f" {output}"
     report(f"Created {output}. Next: aether-infra validate{file}, aether-infra deploy{file}")
 

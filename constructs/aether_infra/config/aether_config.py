@@ -55,7 +55,9 @@ class AetherConfig(SharedTables):
         """Yield the path and object of every table. During loading, invalid tables are skipped."""
         yield from objects_of(self, "")
         for name, section in self.sections.items():
-            yield from objects_of(section, f"cloud.{name}")
+            for path, table in objects_of(section, f"cloud.{name}"):
+                if not table.is_optional or self.has_key(path):
+                    yield path, table
 
     def every_value(self) -> Iterator[tuple[str, Any]]:
         """Yield the path and value of every key, including defaults."""

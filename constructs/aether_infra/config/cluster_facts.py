@@ -118,6 +118,8 @@ class ClusterFacts:
     exposure: Exposure
     may_have_sidecars: bool = False
     """Whether the app can still add containers that the nodes reach on `localhost`."""
+    database_connections: int | None = None
+    """About how many connections the database of `[database]` accepts, if the stack creates it."""
 
     def path(self, name: str) -> str:
         """The path of a key of the cloud's table."""

@@ -43,7 +43,8 @@ def find_database_warnings(facts: ClusterFacts) -> Iterator[Problem]:
         if cluster.release.dialect != ALPHA or not source.table.keys() & {"host", *URL_KEYS}:
             continue
         if cluster.has_workers:
-            yield from _check_connections(source, cluster.max_nodes)
+            known = facts.database_connections if source.path == "database" else None
+            yield from _check_connections(source, cluster.max_nodes, known)
         if "async_url" in source.table:
             ignored = IGNORED_BY_ASYNC if cluster.has_repairs else IGNORED_WITHOUT_REPAIRS
             yield from _find_ignored(source, (), ignored, "the driver of async_url")
@@ -58,15 +59,19 @@ def _check_hosts(source: Datasource) -> Iterator[Problem]:
             yield Problem(f"{source.path}.{name}", "points to localhost, which is the node itself", hint)
 
 
-def _check_connections(source: Datasource, max_nodes: int) -> Iterator[Problem]:
+def _check_connections(source: Datasource, max_nodes: int, limit: int | None) -> Iterator[Problem]:
     pool = source.table.get("pool_config")
     size = pool.get("max_connections", DEFAULT_POOL_SIZE) if isinstance(pool, Mapping) else DEFAULT_POOL_SIZE
-    if isinstance(size, int) and size * max_nodes > POSTGRES_CONNECTIONS:
+    if isinstance(size, int) and size * max_nodes > (limit or POSTGRES_CONNECTIONS):
         message = (
             f"is {size} on each of up to {max_nodes} nodes, which makes {size * max_nodes} connections, "
-            f"but PostgreSQL accepts {POSTGRES_CONNECTIONS} by default"
         )
-        hint = "lower it or max_nodes, unless your database accepts that many"
+        if limit:
+            message += f"but the database accepts about {limit}"
+            hint = "lower it or max_nodes, or choose a larger instance_class"
+        else:
+            message += f"but PostgreSQL accepts {POSTGRES_CONNECTIONS} by default"
+            hint = "lower it or max_nodes, unless your database accepts that many"
         yield Problem(f"{source.path}.pool_config.max_connections", message, hint)
 
 

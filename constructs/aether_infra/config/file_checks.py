@@ -153,7 +153,8 @@ def _warn_of_http_addresses(config: AetherConfig) -> Iterator[Problem]:
 
 @rule
 def _check_settings(config: AetherConfig) -> Iterator[Problem]:
-    yield from check_settings(config.settings, {*config.cloud.secrets, *config.cloud.environment})
+    added = (name for section in config.sections.values() for name in section.database_variables)
+    yield from check_settings(config.settings, {*config.cloud.secrets, *config.cloud.environment, *added})
 
 
 @rule

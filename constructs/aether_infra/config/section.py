@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import IPv4Network
 from types import ModuleType
-from typing import ClassVar, Final, Literal, Self, TypeAlias
+from typing import Any, ClassVar, Final, Literal, Self, TypeAlias
 
 from attrs import field, frozen
 
@@ -254,6 +254,21 @@ class CloudSection(Table):
     def secrets(self) -> Mapping[str, str]:
         """`[cloud.secrets]` on the active cloud; empty on the others."""
         return self.config.cloud.secrets if self.config.cloud.provider == self.cloud else {}
+
+    @property
+    def node_settings(self) -> Mapping[str, Any]:
+        """The nodes' tables, with the connection to a database that the stack creates."""
+        return self.config.settings
+
+    @property
+    def database_variables(self) -> tuple[str, ...]:
+        """Names of the environment variables that the nodes get with such a database."""
+        return ()
+
+    @property
+    def database_connections(self) -> int | None:
+        """About how many connections such a database accepts; None without one."""
+        return None
 
     @property
     def creates_certificate(self) -> bool:

@@ -294,12 +294,13 @@ def _describe(section: CloudSection) -> ClusterFacts:
     return ClusterFacts(
         cloud=section.cloud,
         compute=section.compute,
-        cluster=config.aether_cluster(section),
+        cluster=evolve(config.aether_cluster(section), settings=section.node_settings),
         image=section.image,
         has_version=bool(config.cluster.version),
         secrets=section.secrets,
         zone_count=section.zone_count,
         exposure=section.exposure,
+        database_connections=section.database_connections,
     )
 
 

@@ -35,6 +35,11 @@ def check_settings(tables: Mapping[str, Any], variables: Container[str]) -> Iter
         yield from find_secrets(table, join_path("", name), hint, secret=names_secret(name))
         for path, value in walk(table, join_path("", name)):
             yield from _check_value(value, path, variables)
+    yield from check_size(tables)
+
+
+def check_size(tables: Mapping[str, Any]) -> Iterator[Problem]:
+    """Yield a problem if the nodes' tables are too large."""
     size = len(tomli_w.dumps(tables).encode())
     if size > MAX_BYTES:
         message = f"the tables for the nodes take {size} bytes, but the limit is {MAX_BYTES}"

@@ -97,7 +97,7 @@ def _lines(table: Table, path: str, config: AetherConfig) -> Iterator[str]:
         if isinstance(table, CloudSection):
             is_common = key.name in {*COMMON_KEYS, table.machine_type_key} and key.applies_to(table.compute)
         else:
-            is_common = f"{path}.{key.name}" in COMMON_KEYS
+            is_common = table.is_optional or f"{path}.{key.name}" in COMMON_KEYS
         if not key.table and (answered or is_common):
             yield from wrap(docs[key.attribute], 100, initial_indent="# ", subsequent_indent="# ")
             shown = key.check.example if value in (None, ()) else value

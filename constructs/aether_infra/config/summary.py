@@ -214,6 +214,8 @@ def summarize_keys(config: AetherConfig, section: CloudSection, *, runs_nodes: b
     tables = objects_of(config, "") if runs_nodes else objects_of(config.cloud, "cloud")
     facts: Facts = {}
     for place, table in [*tables, *objects_of(section, f"cloud.{section.cloud}")]:
+        if table.is_optional and config.has_key(place):
+            facts[place] = Fact("enabled", is_shown=True)
         for key, value in _list_keys(config, place, table):
             facts |= _summarize_key(key, value, config.raw_value(key, resolved=False))
     return facts

@@ -18,7 +18,7 @@ class BlockName:
     """Identifies a resource or a data source."""
 
     kind: str
-    """`resource` or `data`."""
+    """`resource`, `ephemeral` or `data`."""
     type: str
     name: str
 
@@ -85,7 +85,7 @@ def _read_assets(directory: Path) -> dict[str, bytes]:
 
 def _list_resources(fragment: Mapping[str, Any]) -> Iterator[tuple[BlockName, Any]]:
     """Yield the resources and data sources in cdktf's HCL representation of an element, with their arguments."""
-    for kind in ("data", "resource"):
+    for kind in ("data", "ephemeral", "resource"):
         for type_, named in (fragment.get(kind) or {}).items():
             for name, arguments in named.items():
                 yield BlockName(kind, type_, name), arguments

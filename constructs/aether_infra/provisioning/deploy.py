@@ -8,6 +8,7 @@ from contextlib import ExitStack, suppress
 from attrs import frozen
 
 from aether_infra.cluster.names import OVERRIDE_VARIABLE
+from aether_infra.cluster.resource_types import has_role
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import AetherInfraError, BlockedError, CommandError
 from aether_infra.operations.connection import open_access
@@ -174,7 +175,10 @@ class Deployment:
         options = []
         if self.allow_destructive and OVERRIDE_VARIABLE in stack.document.get("variable", {}):
             options.append(f"-var={OVERRIDE_VARIABLE}=true")
-        plan = keep_foreign_metadata(stack, stack.plan(*options), options)
+        plan = stack.plan(*options)
+        if not self.plan_only and _keep_interrupted_databases(stack, plan):
+            plan = stack.plan(*options)
+        plan = keep_foreign_metadata(stack, plan, options)
         if self.ignore_existing and not stack.deployed.resources:
             return plan
         return adopt_leftovers(stack, plan, options)
@@ -244,6 +248,19 @@ def _refuse_protected(section: CloudSection, stack: TerraformStack, plan: Plan) 
         return refusals.protected_plan(section)
     deleted = ", ".join(describe_resource(created[address]) for address in guarded)
     return refusals.protected_resource_deleted(section, deleted, command_line(stack.directory), guards)
+
+
+def _keep_interrupted_databases(stack: VerifiedStack, plan: Plan) -> bool:
+    """Keep each database whose creation was interrupted. Returns whether there was one.
+
+    The cloud finishes such a database by itself. Terraform would replace it, which its deletion protection rejects.
+    """
+    tainted = (each for each in plan.resource_changes if each.action_reason == "replace_because_tainted")
+    addresses = [each.address for each in tainted if has_role(each.type, "database")]
+    for address in addresses:
+        report(f"note: keeping {address}, whose creation was interrupted")
+        stack.untaint(address)
+    return bool(addresses)
 
 
 def _list_actions(plan: Plan) -> set[tuple[str, ...]]:

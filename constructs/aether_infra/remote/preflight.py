@@ -157,6 +157,15 @@ class Unmet:
 
 
 @frozen
+class StoredDatabase:
+    """A database in a state."""
+
+    name: str
+    snapshot: str | None
+    """Name of the snapshot that its deletion leaves, if any."""
+
+
+@frozen
 class Switch:
     """The argument that protects the resources of a type."""
 
@@ -234,6 +243,10 @@ class Preflight(Generic[Section]):
     def find_resources(self, read_data_sources: ReadDataSources) -> Iterator[Resource]:
         """Find the cluster's main resources without using the Terraform state."""
         raise NotImplementedError
+
+    def list_databases(self, deployed: DeployedCluster) -> list[StoredDatabase]:  # noqa: ARG002 - for subclasses
+        """List the databases that a state has created."""
+        return []
 
     def find_undeletable(self, state: Mapping[str, Any]) -> dict[str, str]:  # noqa: ARG002 - for subclasses
         """Return the addresses in a state that the cloud never deletes, each with an explanation."""

@@ -23,6 +23,7 @@ from aether_infra.review.summaries import find_dropped_workers
 LOSSES: Final[Mapping[str, tuple[str, str]]] = {
     "cluster": ("cluster", "all nodes and other workloads in the cluster"),
     "node_data": ("data", "the nodes' data"),
+    "database": ("data", "all data in the database"),
     "container": ("data", "all resources inside"),
     "registry": ("data", "all images"),
     "logs": ("data", "all logs"),
@@ -187,7 +188,7 @@ def _protected_address(address: str) -> str:
 
 
 def _review_update(change: ResourceChange) -> Iterator[Finding]:
-    """Yield the in-place updates that disable deletion protection or shrink a disk."""
+    """Yield the in-place updates that disable deletion protection, shrink a disk or restart a database."""
     is_disk = re.search("disk|volume", change.type)
     for name, (old, new) in change.differences.items():
         if (PROTECTION.fullmatch(name) and old is True) or (name in DELETION and new is True):
@@ -195,6 +196,8 @@ def _review_update(change: ResourceChange) -> Iterator[Finding]:
             yield destructive("protection", message, change)
         if is_disk and argument_has_role(name, "disk_size") and _is_smaller(old, new):
             yield destructive("refused", f"{change.address} cannot shrink from {old} to {new} GiB", change)
+        if has_role(change.type, "database") and argument_has_role(name, "database_restart"):
+            yield note("", f"{change.address} restarts for its new {name}: queries fail meanwhile", change)
 
 
 def _is_smaller(old: Any, new: Any) -> bool:

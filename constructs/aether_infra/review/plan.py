@@ -317,8 +317,10 @@ class _PlanFile:
             new={name: each.planned for name, each in self.output_changes.items()},
         )
         providers = {name: each.constants for name, each in self.configuration.provider_config.items()}
+        # OpenTofu 1.11 also lists ephemeral resources, which change nothing.
+        changes = (each for each in self.resource_changes if not each.address.startswith("ephemeral."))
         return Plan(
-            apply_roles(list(map(self._mark_protected, self.resource_changes)), outputs),
+            apply_roles(list(map(self._mark_protected, changes)), outputs),
             {each["address"]: find_addresses(each) for each in self.configuration.root_module.resources},
             errored=self.errored,
             outputs=outputs,

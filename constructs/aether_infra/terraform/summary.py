@@ -33,7 +33,7 @@ def record_summary(
 ) -> TerraformOutput | None:
     """Add the summary of a cluster to its stack. `runs_nodes` is false for the Kubernetes cluster below a workload."""
     stack = stack_of(scope)
-    if isinstance(stack, ClusterStack) and cluster is stack.cluster:
+    if isinstance(stack, ClusterStack) and cluster.name == stack.cluster.name:
         facts = summarize_keys(stack.config, stack.section, runs_nodes=runs_nodes)
         if runs_nodes:
             facts |= summarize_nodes(cluster, image, stack.section.secrets, stack.config)

@@ -42,6 +42,7 @@ from werkzeug.serving import run_simple
 from fake_aws import (
     associations,
     certificates,
+    databases,
     deployer,
     eks,
     instances,
@@ -339,6 +340,7 @@ if __name__ == "__main__":
     allow_several_namespaces()
     associations.install()
     certificates.install()
+    databases.install()
     deployer.install()
     eks.install()
     instances.install()

@@ -23,7 +23,8 @@ class NodeFaults:
     fails_next: str = ""
     """A node that crashes as soon as another one is stopped."""
     interrupt_at: str = ""
-    """The node whose update is rejected, which ends an apply between that node's check and its restart."""
+    """The node whose update is rejected, which ends an apply between that node's check and its restart. With
+    `database`, RDS rejects every change."""
     denies_delete_tags: bool = False
     """Whether a policy of the organization denies `ec2:DeleteTags`."""
     denies_access_changes: bool = False
@@ -31,6 +32,8 @@ class NodeFaults:
     lost_subnet: str = ""
     """The subnet of a zone in which no task runs."""
     losses: list[str] = field(factory=list)
+    database_passwords: dict[str, str] = field(factory=dict)
+    """The password that each RDS instance has got, which its API never returns."""
 
     def has(self, node: str, *faults: str) -> bool:
         return self.faults.get(node) in faults

@@ -208,7 +208,7 @@ def test_two_branches_share_a_listener(cli: str, account: Account, tmp_path: Pat
 
     account.run(DESTROY, second)
     assert account.describe_shared() == without_branches
-    assert find_denied("deploy", account.calls, ["existing-vpc", "existing-listener"]) == set()
+    assert find_denied("deploy", account.calls, ["database", "existing-vpc", "existing-listener"]) == set()
     s3 = account.client("s3")
     for each in s3.list_objects_v2(Bucket=BUCKET)["Contents"]:
         assert json.load(s3.get_object(Bucket=BUCKET, Key=each["Key"])["Body"])["resources"] == []

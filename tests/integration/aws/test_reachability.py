@@ -1,11 +1,8 @@
-"""The real provider and the AWS CLI on the emulator: egress, prefix lists, and the guide's database."""
+"""The real provider and the AWS CLI on the emulator: egress, and prefix lists."""
 
 from __future__ import annotations
 
-import os
-import re
 import shutil
-import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -14,10 +11,8 @@ import boto3
 import pytest
 from cdktf import App, TerraformStack
 from cdktf_cdktf_provider_aws.provider import AwsProvider
-from doc_pages import ROOT, blocks
 from emulators import run_emulator
 from real_terraform import assert_unchanged, terraform, write_for_emulator
-from synthesis import synthesized_directories, synthesized_stacks
 
 from aether_infra import AetherCluster, aws
 from aether_infra.aws.remote.cli import AwsCli
@@ -27,7 +22,6 @@ from aether_infra.remote.deployment import DeployedCluster
 
 pytestmark = [pytest.mark.timeout(1800), pytest.mark.parametrize("cli", ["newest"])]
 EMULATOR = Path(__file__).parents[2] / "fakes/fake_aws/emulator.py"
-GUIDE = ROOT / "docs/how-to/production.md"
 REGION = "us-east-2"
 APPLY = ("apply", "-input=false", "-auto-approve")
 
@@ -118,51 +112,3 @@ def test_the_default_vpc_gets_warnings_until_it_has_nat(
     ingress = [each for each in rules["SecurityGroupRules"] if not each["IsEgress"]]
     assert [(each.get("PrefixListId"), each["FromPort"]) for each in ingress] == [(offices, 80)]
     assert_unchanged(directory)
-
-
-@pytest.mark.weekly
-def test_the_production_guide_creates_a_database_for_the_nodes(
-    url: str, connect: Callable[[str], str], tmp_path: Path
-) -> None:
-    config = blocks(GUIDE, "toml")[0]
-    directory, mirror = tmp_path / "stack", connect(url)
-    write_for_emulator(synthesized_directories(config)["aws"], directory, url=url, mirror=mirror)
-    resources = synthesized_stacks(config)["aws"]["resource"]
-    targets = [
-        f"-target={type_}.{id_}" for type_ in ("aws_subnet", "aws_security_group") for id_ in resources[type_]
-    ]
-    terraform(directory, "init", "-input=false", f"-plugin-dir={mirror}")
-    terraform(directory, *APPLY, *targets)
-    (tmp_path / "cdktf.out/stacks").mkdir(parents=True)
-    (tmp_path / "cdktf.out/stacks/aws").symlink_to(directory)
-
-    [step] = [each for each in blocks(GUIDE, "console") if "create-db-instance" in each]
-    script = ["bash", "-ec", re.sub(r"(?m)^\$ ", "", step)]
-    done = subprocess.run(
-        script,
-        cwd=tmp_path,
-        env=os.environ | {"AWS_EC2_METADATA_DISABLED": "true"},
-        capture_output=True,
-        text=True,
-        timeout=600,
-        check=False,
-    )
-    assert done.returncode == 0, done.stderr
-
-    ec2 = create_client("ec2", url)
-    [database] = create_client("rds", url).describe_db_instances()["DBInstances"]
-    assert (database["DBName"], database["MasterUsername"], database["PubliclyAccessible"]) == (
-        "shop",
-        "shop",
-        False,
-    )
-    subnet_ids = [each["SubnetIdentifier"] for each in database["DBSubnetGroup"]["Subnets"]]
-    subnets = ec2.describe_subnets(SubnetIds=subnet_ids)["Subnets"]
-    assert sorted(each["CidrBlock"] for each in subnets) == ["10.0.0.0/20", "10.0.16.0/20", "10.0.32.0/20"]
-    groups = {each["GroupId"]: each for each in ec2.describe_security_groups()["SecurityGroups"]}
-    [rule] = groups[database["VpcSecurityGroups"][0]["VpcSecurityGroupId"]]["IpPermissions"]
-    [source] = rule["UserIdGroupPairs"]
-    assert (rule["FromPort"], groups[source["GroupId"]]["Description"]) == (5432, "Security group shop-nodes")
-    secret = create_client("secretsmanager", url).get_secret_value(SecretId="shop/db")
-    assert done.stdout.split()[-2:] == [f'"{secret["ARN"]}"', f'"{database["Endpoint"]["Address"]}"']
-    assert secret["SecretString"].isalnum()

@@ -195,10 +195,7 @@ def test_complete_example(cli: str, cluster: Cluster, tmp_path: Path) -> None:  
     environment = os.environ | {"CDKTF_OUTDIR": str(tmp_path / "out"), "PROTECT": "false"}
     subprocess.run([sys.executable, ROOT / "apps/shop_stack.py"], env=environment, check=True, timeout=300)
     cluster.directory.mkdir(exist_ok=True)
-    image = "123456789012.dkr.ecr.us-west-2.amazonaws.com/shop-node:1.0.0"
-    (cluster.directory / "terraform.tfvars").write_text(
-        f'image = "{image}"\nhost_name = "shop.example.com"', "utf-8"
-    )
+    (cluster.directory / "terraform.tfvars").write_text('host_name = "shop.example.com"', "utf-8")
     cluster.client("route53").create_hosted_zone(Name="example.com", CallerReference="1")
     cluster.apply(tmp_path / "out/stacks/shop")
     assert cluster.read_outages()[-1].startswith("[]")
@@ -207,8 +204,7 @@ def test_complete_example(cli: str, cluster: Cluster, tmp_path: Path) -> None:  
     response = cluster.client("ecs").describe_task_definition(taskDefinition="shop-node-1")
     node, sidecar = response["taskDefinition"]["containerDefinitions"]
     environment = {each["name"]: each["value"] for each in node["environment"]}
-    url = f"jdbc:postgresql://{database['Endpoint']['Address']}:5432/shop?sslmode=verify-full&"
-    assert url in environment["NODE_SETTINGS"]
+    assert environment["DB_HOST"] == database["Endpoint"]["Address"]
     assert "MasterUserSecret" not in database, "RDS would rotate the password"
     [secret] = [each["valueFrom"] for each in node["secrets"] if each["name"] == "DB_PASSWORD"]
     password = cluster.client("secretsmanager").get_secret_value(SecretId=secret)["SecretString"]

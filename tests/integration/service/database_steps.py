@@ -105,9 +105,7 @@ class DatabaseSteps(ServiceCluster):
         self.assert_encrypted()
 
     def assert_encrypted(self) -> None:
-        query = (
-            "SELECT DISTINCT ssl FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE usename = 'shop'"
-        )
+        query = "SELECT DISTINCT ssl FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE client_addr IS NOT NULL"
         assert self.database.query(query) == "t"
 
     def jdbc(self) -> None:

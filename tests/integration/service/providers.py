@@ -40,6 +40,7 @@ class Database:
         self.start("primary")
         self.publish_address()
         self.query(f"CREATE USER shop PASSWORD '{PASSWORD}'")
+        self.query(f"CREATE USER aether PASSWORD '{PASSWORD}' IN ROLE shop")  # The user of a `Database`.
         self.query("CREATE DATABASE shop OWNER shop")
 
     def run(self, program: str, *arguments: str) -> str:

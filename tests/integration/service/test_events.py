@@ -5,13 +5,12 @@ It needs what `test_production.py` needs. `node/test_events.py` has the cases fo
 
 from __future__ import annotations
 
-import tomllib
 from functools import partial
 from pathlib import Path
 
+import database_manual
 import pytest
 from cluster_scenarios import MARKS, NEEDS_REAL_NODES, run_steps, write_stack
-from doc_pages import ROOT, blocks
 from event_slices import TOPIC
 from released_stack import NEEDS_RELEASE, write_released_stack
 from steps import Restart, Step, Stress
@@ -20,18 +19,16 @@ from aether_infra.aws import FargateCluster
 
 pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
 DEAFEN = Stress("deafen", "120")
-[GUIDE] = [
-    tomllib.loads(each) for each in blocks(ROOT / "docs/how-to/production.md", "toml") if "jdbc_url" in each
-]
-ARGUMENTS = {"secrets": GUIDE["cloud"]["secrets"]}
+MANUAL = database_manual.read_settings("jdbc_url")
+ARGUMENTS = {"secrets": MANUAL["cloud"]["secrets"]}
 SETTINGS = {
     "max_nodes": 4,
     "java_options": "-XX:TieredStopAtLevel=1",
-    "settings": {"database": GUIDE["database"], **TOPIC},
+    "settings": {"database": MANUAL["database"], **TOPIC},
 }
 
 
-def write_guide_stack(directory: Path, *, repairs: bool = True) -> Path:
+def write_manual_stack(directory: Path, *, repairs: bool = True) -> Path:
     return write_stack(
         partial(FargateCluster, **ARGUMENTS), directory / "stack.json", repairs=repairs, **SETTINGS
     )
@@ -46,7 +43,7 @@ def scenario(subtests, image_jar):
 def test_neither_releases_nor_a_deaf_follower_lose_or_repeat_an_event(scenario, tmp_path):
     """One subscriber calls another slice, and one calls the publisher."""
     scenario(
-        write_guide_stack(tmp_path),
+        write_manual_stack(tmp_path),
         *map(Stress, ["expect_repairs", "release_events", "publish"]),
         Stress("release_side_by_side", "9"),
         Stress("roll_back_events"),
@@ -61,13 +58,13 @@ def test_neither_releases_nor_a_deaf_follower_lose_or_repeat_an_event(scenario, 
 
 def test_without_the_repairs_a_deaf_follower_loses_events(scenario, tmp_path):
     steps = map(Stress, ["use_plain_subscriber", "release_events", "publish"])
-    scenario(write_guide_stack(tmp_path, repairs=False), *steps, DEAFEN, Stress("expect_losses"))
+    scenario(write_manual_stack(tmp_path, repairs=False), *steps, DEAFEN, Stress("expect_losses"))
 
 
 @NEEDS_RELEASE
 def test_the_upgrade_repeats_no_event_and_fails_no_query(scenario, tmp_path):
     """Releases work with either majority: the previous CLI makes its copy, and this one stops first."""
-    new = write_guide_stack(tmp_path)
+    new = write_manual_stack(tmp_path)
     use_old_cli = Stress("use_cli", str(tmp_path / "constructs"))
     scenario(
         write_released_stack(tmp_path / "old.json", ARGUMENTS, worker_mode="standalone", **SETTINGS),

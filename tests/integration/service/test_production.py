@@ -1,55 +1,44 @@
 """In the production guide's configuration, a fault on one node stays on that node, and releases leave nothing behind.
 
-It needs what `test_service.py` needs, but not Aether's SDK.
+The nodes run the unpatched JAR. It needs what `test_service.py` needs, but only the first test needs Aether's SDK.
 """
 
 from __future__ import annotations
 
-import tomllib
-from functools import partial
 from pathlib import Path
 
+import database_manual
 import pytest
-from cluster_scenarios import MARKS, NEEDS_REAL_NODES, run_steps, write_stack
-from doc_pages import ROOT, blocks
+from cluster_scenarios import MARKS, NEEDS_REAL_NODES, run_steps
+from production_guide import write_guide_stack
 from steps import Roll, Step, Stress
-
-from aether_infra.aws.constructs.fargate import FargateCluster
 
 pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
 RELEASE = Stress("release_next")
 WARM_UP = Stress("warm_up")
 WRONG_PASSWORD = Stress("update_with_wrong_password")
-
-
-def write_guide_stack(path: Path, **changes: object) -> Path:
-    [block] = [each for each in blocks(ROOT / "docs/how-to/production.md", "toml") if "jdbc_url" in each]
-    guide = tomllib.loads(block)
-    return write_stack(
-        partial(FargateCluster, secrets=guide["cloud"]["secrets"]),
-        path,
-        worker_mode=guide["cloud"]["worker_mode"],
-        max_concurrent_requests=guide["cloud"]["max_concurrent_requests"],
-        max_nodes=guide["cloud"]["aws"]["max_nodes"],
-        settings={"database": guide["database"]},
-        java_options="-XX:TieredStopAtLevel=1",
-        garbage_collector="g1",
-        **changes,
-    )
+HERE = Path(__file__).parent
+SMALL_JVM = {"java_options": "-XX:TieredStopAtLevel=1", "garbage_collector": "g1"}
 
 
 @pytest.fixture
-def scenario(subtests, tmp_path, image_jar):
+def scenario(subtests, tmp_path):
     """Run some steps under traffic, of which no request may fail, and then others without traffic."""
+    database_manual.write_files(tmp_path / "manual")
 
     def run(*steps, afterwards=(), **changes):
-        stack = write_guide_stack(tmp_path / "stack.json", **changes)
+        stack = write_guide_stack(tmp_path / "stack.json", **SMALL_JVM, **changes)
         steps = (Step.START, RELEASE, Step.LOAD, *steps, Step.COUNT, *afterwards)
-        run_steps(
-            subtests, str(Path(__file__).with_name("run_production.py")), stack, *steps, jar=str(image_jar)
-        )
+        run_steps(subtests, str(HERE / "run_production.py"), stack, *steps)
 
     return run
+
+
+def test_the_guides_slice_migrates_and_serves(subtests, tmp_path):
+    database_manual.write_files(tmp_path / "manual")
+    database_manual.build(tmp_path / "manual")
+    stack = write_guide_stack(tmp_path / "stack.json", **SMALL_JVM)
+    run_steps(subtests, str(HERE / "run_service.py"), stack, Step.START, Stress("migration"))
 
 
 def test_each_guarantee_about_one_failing_node_once(scenario):

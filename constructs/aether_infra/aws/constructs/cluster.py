@@ -14,6 +14,7 @@ from constructs import Construct
 from aether_infra.aws.config import AwsConfig
 from aether_infra.aws.constructs.access import NodeAccess
 from aether_infra.aws.constructs.account import account_id, region
+from aether_infra.aws.constructs.database import Database
 from aether_infra.aws.constructs.dns import Domain
 from aether_infra.aws.constructs.equivalent_keys import (
     describe_load_balancer,
@@ -34,6 +35,8 @@ from aether_infra.aws.constructs.registry import ExistingRegistry, Registry
 from aether_infra.aws.constructs.requirement_record import record_in_team_stack
 from aether_infra.aws.constructs.secrets import NodeSecrets, find_rotating_secrets, secrets_in_aws
 from aether_infra.aws.constructs.security_group import ExistingSecurityGroup, SecurityGroup
+from aether_infra.aws.database import PASSWORD_VARIABLE
+from aether_infra.aws.database import PORT as DATABASE_PORT
 from aether_infra.aws.host_names import private_domain_name
 from aether_infra.aws.rotation import RDS_SECRET, ROTATION_HINT, USER_NAME
 from aether_infra.cluster.networks import ANYWHERE
@@ -51,7 +54,7 @@ from aether_infra.terraform.arguments import (
 )
 from aether_infra.terraform.builtin import resource_address
 from aether_infra.terraform.cloud_cluster import CloudCluster, find_cidr_problems
-from aether_infra.terraform.cluster_construct import ClusterArguments, ClusterConstruct
+from aether_infra.terraform.cluster_construct import ClusterArguments, ClusterConstruct, merge_tables
 from aether_infra.terraform.pinning import pin_account
 from aether_infra.terraform.signature import validated
 from aether_infra.terraform.stable_id import is_ambiguous
@@ -72,6 +75,7 @@ class AwsArguments(ClusterArguments, total=False):
     rule_paths: Sequence[str]
     rule_priority: float | None
     registry: Registry | ExistingRegistry | None
+    database: Database | None
     protect: bool
     kms_key_arn: str | None
     alarms: bool
@@ -89,7 +93,8 @@ class AwsCluster(CloudCluster):
         secrets: the subclass's `secrets` argument.
         problems: the problems with the subclass's arguments, so that one error lists them all.
         data_network: the VPC of the subclass's `file_system` argument.
-        network: the VPC; default: that of `load_balancer` or `file_system`, or else a new one with flow logs.
+        network: the VPC; default: that of `load_balancer`, `file_system` or `database`, or else a new one with flow
+            logs.
         public: whether a new load balancer is internet-facing rather than internal. Public clients then need a `Domain`
             as `host_name`, or `plain_http`.
         allowed_cidrs: CIDR ranges that can reach the applications; default: everyone if `public`, else the VPC.
@@ -105,6 +110,8 @@ class AwsCluster(CloudCluster):
         rule_priority: priority of that listener rule, from 1 to 50000. The matching rule with the lowest number gets a
             request. Default: a new rule comes after all others, and a deployed one keeps its priority.
         registry: the ECR repository for the nodes' image; default: a new one.
+        database: a database for the nodes on Fargate or EC2. They get access to it, the table `database` of `settings`,
+            and the variables `DB_HOST`, `DB_NAME` and `DB_PASSWORD`. Your own keys in that table can change the pool.
         protect: whether core nodes, data, load balancer and registry are protected against deletion.
         kms_key_arn: KMS key for the secrets, data, logs and images that the cluster creates; default: AWS managed keys.
         alarms: whether to create alarms for lost core nodes and failed requests.
@@ -151,6 +158,7 @@ class AwsCluster(CloudCluster):
         rule_paths: Sequence[str] = (),
         rule_priority: float | None = None,
         registry: Registry | ExistingRegistry | None = None,
+        database: Database | None = None,
         protect: bool = True,
         kms_key_arn: str | None = None,
         alarms: bool = True,
@@ -174,6 +182,7 @@ class AwsCluster(CloudCluster):
             "network": network,
             "load_balancer": load_balancer.network if load_balancer else None,
             "file_system": data_network,
+            "database": database.network if database else None,
         }
         found = [
             *find_cidr_problems(allowed_cidrs=allowed_cidrs, management_cidrs=management_cidrs),
@@ -185,6 +194,9 @@ class AwsCluster(CloudCluster):
         ]
         if alarm_topic_arn and not alarms:
             found.append("alarm_topic_arn has no effect with alarms=False: remove one of them")
+        if database:
+            found += self._connect_database(database, secrets or {}, shared)
+            secrets = {**(secrets or {}), PASSWORD_VARIABLE: database.secret.arn}
         timeout = load_balancer.idle_timeout_seconds if isinstance(load_balancer, LoadBalancer) else 0
         super().__init__(
             scope,
@@ -204,7 +216,8 @@ class AwsCluster(CloudCluster):
         )
         self._routing = routing
         self._given_network = network
-        self._given_parts = (load_balancer, host_name, registry)
+        self._given_parts = (load_balancer, host_name, registry, database)
+        self._database = database
         name = self.cluster.name
         self.protect = protect
         self.kms_key_arn = kms_key_arn
@@ -266,6 +279,23 @@ class AwsCluster(CloudCluster):
             ValueError: an argument is empty or is not a list.
         """
         self._start_after(self._application_role.grant(actions, resources))
+
+    def _connect_database(
+        self, database: Database, secrets: Mapping[str, str], shared: ClusterArguments
+    ) -> list[str]:
+        """Add the database's settings and variables to the arguments in `shared`. Returns the conflicts."""
+        if self._COMPUTE_TYPE.on_kubernetes:
+            return [
+                "database needs Fargate or EC2: give the AetherWorkload a [database] table, and call allow_to"
+            ]
+        cluster = shared.get("cluster")
+        settings = shared.get("settings") or {}
+        environment = shared.get("environment") or {}
+        own = merge_tables(cluster.settings if cluster else {}, settings).get("database", {})
+        shared["settings"] = {**settings, "database": database._complete_datasource(own)}  # noqa: SLF001
+        shared["environment"] = {**environment, **database._variables}  # noqa: SLF001
+        variables = {**(cluster.variables if cluster else {}), **environment}
+        return list(database._find_conflicts(own, environment=variables, secrets=secrets))  # noqa: SLF001
 
     def _add_access(
         self,
@@ -338,13 +368,12 @@ class AwsCluster(CloudCluster):
         flow_logs = Logs(self, "flow-logs", name=f"/aether/{name}/flow-logs", kms_key_arn=self.kms_key_arn)
         return Network(self, "network", name=name, flow_logs=flow_logs)
 
-    def _add_logs_and_secrets(
-        self, logs: Logs | None, secrets: Mapping[str, str] | None
-    ) -> tuple[Logs, NodeSecrets]:
+    def _add_logs_and_secrets(self, logs: Logs | None) -> tuple[Logs, NodeSecrets]:
         """Use the given log group or create one, and add the nodes' secrets."""
         name = self.cluster.name
         logs = logs or Logs(self, "logs", name=f"/aether/{name}", kms_key_arn=self.kms_key_arn)
         self._record_details(log_group=logs.name)
+        secrets = self._secret_references
         return logs, NodeSecrets(self, "secrets", name=name, given=secrets, kms_key_arn=self.kms_key_arn)
 
     def _add_private_domain(self, ttl_seconds: int) -> PrivateDomain:
@@ -426,7 +455,10 @@ class AwsCluster(CloudCluster):
         pin_account(self, "AWS account", f"{account_id(self)} ({region(self)})")
 
     def _finish(self, *parts: object, network: object = None) -> None:
-        """Also add the alarms, and configure all IAM roles."""
+        """Also add the access to the database and the alarms, and configure all IAM roles."""
+        if self._database:
+            self.allow_to(self._database, DATABASE_PORT)
+            self._record_details(database_connections=self._database._connections)  # noqa: SLF001
         if self._has_alarms:
             self.alarms = self.access.default_alarms = Alarms(
                 self,

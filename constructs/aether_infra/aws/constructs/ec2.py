@@ -124,7 +124,7 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
         self.newest_ami = (
             f"/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-{self.architecture}"
         )
-        self.logs, self.secrets = self._add_logs_and_secrets(logs, secrets)
+        self.logs, self.secrets = self._add_logs_and_secrets(logs)
         self._add_access(shutdown.deregistration_delay_seconds, "instance")
         self.network.add_endpoints("ecr.api", "ecr.dkr", "logs", "secretsmanager", "ssm", "ssmmessages")
         self.domain = self._add_private_domain(shutdown.dns_ttl_seconds)

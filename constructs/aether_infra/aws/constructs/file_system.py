@@ -34,6 +34,7 @@ class FileSystem(Component):
         network: the network of the tasks.
         kms_key_arn: its KMS key; default: the AWS managed key. Changing it replaces the file system.
         protect: whether it is protected against deletion.
+        backups: whether AWS Backup saves it daily.
         require_iam: whether clients must use TLS and an IAM role that has `mount_statement`.
         security_group: id of an existing security group for the mount targets; default: a new one.
         meta: `provider` and `depends_on`: see `Component`.
@@ -54,6 +55,7 @@ class FileSystem(Component):
         network: Network | ExistingNetwork,
         kms_key_arn: str | None = None,
         protect: bool = True,
+        backups: bool = True,
         require_iam: bool = True,
         security_group: str | None = None,
         **meta: Unpack[MetaArguments],
@@ -70,9 +72,10 @@ class FileSystem(Component):
             tags={"Name": name},
         )
         add_protection(self.file_system, protect=protect, pinned=security_group)
-        EfsBackupPolicy(
-            self, "backup", file_system_id=self.file_system.id, backup_policy={"status": "ENABLED"}
-        )
+        if backups:
+            EfsBackupPolicy(
+                self, "backup", file_system_id=self.file_system.id, backup_policy={"status": "ENABLED"}
+            )
         if require_iam:
             self._add_policy()
         self.security_group = SecurityGroup(

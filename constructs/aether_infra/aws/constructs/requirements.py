@@ -42,6 +42,7 @@ LINKED_ROLE_NOTE: Final = (
 SERVICE_LINKED_ROLES: Final = {
     "aws_appautoscaling_target": "ecs.application-autoscaling.amazonaws.com",
     "aws_autoscaling_group": "autoscaling.amazonaws.com",
+    "aws_db_instance": "rds.amazonaws.com",
     "aws_ecs_cluster": "ecs.amazonaws.com",
     "aws_ecs_service": "ecs.amazonaws.com",
     "aws_efs_backup_policy": "backup.amazonaws.com",

@@ -37,6 +37,7 @@ PARTS: Final = {
     "security_group": "nodes/access/nodes",
     "load_balancer_security_group": "load-balancer/security-group",
     "file_system_security_group": "data/security-group",
+    "database_security_group": "database/security-group",
     "manager_security_group": "manager/security-group",
     "manager_file_system_security_group": "manager/journal/security-group",
 }
@@ -71,17 +72,11 @@ class AwsStack(InfrastructureStack[AwsConfig]):
         self.registry = self._add_registry()
         self.domain = self._add_domain()
         self.load_balancer = self._add_load_balancer() if aws.client_networks else self._add_listener()
+        self.database = self._add_database() if aws.has_database else None
         self.nodes = self._add_nodes()
         self._add_egress()
         self._protect_listener_rule()
-        self.alarms = constructs.Alarms(
-            self,
-            "alarms",
-            cluster=self.cluster,
-            core_metrics=self.nodes.core_metrics,
-            access=self.nodes.access,
-            topic_arn=aws.alarm_topic_arn,
-        )
+        self.alarms = self._add_alarms() if aws.alarms else None
         self._add_outputs(
             application_url=self.nodes.application_url,
             registry_url=self.registry.url,
@@ -113,6 +108,32 @@ class AwsStack(InfrastructureStack[AwsConfig]):
             return constructs.ExistingRegistry(self, "registry", repository_arn=aws.ecr_repository_arn)
         return constructs.Registry(
             self, "registry", name=aws.ecr_repository, kms_key_arn=aws.kms_key_arn, protect=self.protect
+        )
+
+    def _add_database(self) -> constructs.Database:
+        aws = self.section
+        return constructs.Database(
+            self,
+            "database",
+            name=aws.database_name,
+            network=self.network,
+            instance_class=aws.database.instance_class,
+            standby=aws.database.standby,
+            version=aws.database.version,
+            backups=aws.backups,
+            protect=self.protect,
+            kms_key_arn=aws.kms_key_arn,
+            security_group=aws.database_security_group,
+        )
+
+    def _add_alarms(self) -> constructs.Alarms:
+        return constructs.Alarms(
+            self,
+            "alarms",
+            cluster=self.cluster,
+            core_metrics=self.nodes.core_metrics,
+            access=self.nodes.access,
+            topic_arn=self.section.alarm_topic_arn,
         )
 
     def _add_domain(self) -> constructs.Domain | None:
@@ -262,6 +283,7 @@ class AwsStack(InfrastructureStack[AwsConfig]):
             spot=aws.spot,
             network=self.network,
             registry=self.registry,
+            database=self.database,
             load_balancer=self.load_balancer,
             allowed_cidrs=self.allowed_cidrs,
             allowed_prefix_list_ids=aws.allowed_prefix_list_ids if aws.application_clients else (),
@@ -315,6 +337,7 @@ class AwsStack(InfrastructureStack[AwsConfig]):
             network=self.network,
             kms_key_arn=aws.kms_key_arn,
             protect=self.protect,
+            backups=aws.backups,
             security_group=aws.file_system_security_group,
         )
         return constructs.FargateCluster(

@@ -34,6 +34,7 @@ from aether_infra.remote.preflight import (
     Preflight,
     ReadDataSources,
     Resource,
+    StoredDatabase,
     Switch,
     Unmet,
     check_quota,
@@ -62,6 +63,7 @@ class AwsPreflight(Preflight[AwsConfig]):
     credentials = AwsCredentials()
     token_executable = AWS
     switches: ClassVar = {
+        "aws_db_instance": Switch("deletion_protection", lambda _: False, ("instance_class",)),
         "aws_ecr_repository": Switch("force_delete", lambda _: True, ("name",)),
         "aws_instance": Switch("disable_api_termination", lambda _: False, ("ami", "instance_type")),
         "aws_lb": Switch("enable_deletion_protection", lambda _: False, ("subnets",)),
@@ -118,6 +120,8 @@ class AwsPreflight(Preflight[AwsConfig]):
             "s3:PutBucketVersioning": section.bundle_bucket,
         }
         needed = [each for each in super().needed_permissions() if not existing.get(each)]
+        if section.has_database:
+            needed.append("rds:CreateDBInstance")
         return [*needed, "elasticloadbalancing:CreateRule"] if section.shares_load_balancer else needed
 
     def locate(self, read_data_sources: ReadDataSources, _: DeployedCluster) -> Location:
@@ -138,6 +142,15 @@ class AwsPreflight(Preflight[AwsConfig]):
         found = read_data_sources({type_: {name: tags} for type_, (_, name, _) in TAGGED_SOURCES.items()})
         for type_, (kind, _, attribute) in TAGGED_SOURCES.items():
             yield from (Resource(kind, id_) for id_ in found[type_][0].get(attribute) or ())
+
+    def list_databases(self, deployed: DeployedCluster) -> list[StoredDatabase]:
+        """Read the RDS instances. The state, not the file, decides whether one leaves a snapshot."""
+        return [
+            StoredDatabase(
+                each["identifier"], None if each["skip_final_snapshot"] else each["final_snapshot_identifier"]
+            )
+            for each in deployed.find("aws_db_instance")
+        ]
 
     def find_obstacles(self, deployed: DeployedCluster) -> Iterator[Obstacle]:
         """Search only a VPC that the state has created. An existing one is a data source, and keeps its monitoring."""

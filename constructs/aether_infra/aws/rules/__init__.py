@@ -2,6 +2,6 @@
 
 from typing import Final
 
-from aether_infra.aws.rules import account, compute, load_balancer, network
+from aether_infra.aws.rules import account, compute, database, load_balancer, network
 
-MODULES: Final = (account, compute, load_balancer, network)
+MODULES: Final = (account, compute, database, load_balancer, network)

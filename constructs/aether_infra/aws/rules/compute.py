@@ -70,7 +70,7 @@ def _check_task_definition(aws: AwsConfig) -> Iterator[Problem]:
     cloud = aws.config.cloud
     variables = [{"name": name, "value": value} for name, value in cloud.configured_variables.items()]
     secrets = [{"name": name, "valueFrom": arn_} for name, arn_ in aws.secrets.items()]
-    size = _json_bytes([aws.config.settings, variables, secrets, cloud.java_opts, cloud.command])
+    size = _json_bytes([aws.node_settings, variables, secrets, cloud.java_opts, cloud.command])
     if size > MAX_TASK_SETTINGS_BYTES:
         message = (
             f"the nodes' settings, environment and secret references take {size} bytes, "
@@ -84,7 +84,7 @@ def _check_user_data(aws: AwsConfig) -> Iterator[Problem]:
     if aws.compute != "ec2":
         return
     cloud = aws.config.cloud
-    settings = (aws.config.settings, cloud.configured_variables, cloud.java_opts, aws.secrets)
+    settings = (aws.node_settings, cloud.configured_variables, cloud.java_opts, aws.secrets)
     if message := describe_oversized_settings(*settings):
         yield Problem("", message, "move long values to [cloud.secrets] or into the image")
 

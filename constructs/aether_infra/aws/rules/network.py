@@ -25,7 +25,6 @@ from aether_infra.cluster.networks import is_private
 from aether_infra.config.keys import for_constructs, rule, warning
 from aether_infra.config.problems import join_path, join_words, show
 from aether_infra.errors import Problem
-from aether_infra.wording import Phrase, Text
 
 if TYPE_CHECKING:
     from aether_infra.aws.config import AwsConfig
@@ -149,11 +148,6 @@ def _check_without_nat(aws: AwsConfig) -> Iterator[Problem]:
 @warning
 @for_constructs
 def _warn_of_network(aws: AwsConfig) -> Iterator[Problem]:
-    if aws.nat == "single" and not aws.vpc_id:
-        message = (
-            "is a single point of failure: all nodes lose internet access if the NAT gateway's zone fails"
-        )
-        yield aws.problem("nat", message, Text(Phrase(file='use "per_az"', construct="remove it")))
     for zone in set(aws.zones) & set(RESTRICTED_ZONES):
         yield aws.problem("availability_zones", f"includes {show(zone)}, which new accounts cannot use")
 

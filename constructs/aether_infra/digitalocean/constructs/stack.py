@@ -44,13 +44,11 @@ class DigitaloceanStack(InfrastructureStack[DigitaloceanConfig]):
         self.nodes = self._add_nodes()
         if section.alert_emails:
             self._add_alerts()
-        runtime = self._add_outputs(
+        self._add_outputs(
             application_url=self.nodes.application_url,
             registry_url=self._created_registry_url,
             network_id=self.network.network_id,
         )
-        if "machine_template" in self.nodes.manager_settings:
-            runtime.sensitive = True  # the workers' user data may contain registry credentials
         add_tags(self, self.tags)
         add_to_project(self, section.project_id, name=self.cluster.name)
         self._pin_team()

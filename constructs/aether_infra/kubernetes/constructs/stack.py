@@ -151,7 +151,7 @@ class WorkloadStack(ClusterStack[Section]):
         )
         self.add_output("cluster_name", "Name of the cluster", self.cluster.name)
         self.add_output("namespace", "Namespace of the nodes", workload.namespace.name)
-        self.add_output("runtime", "Settings of the runtime manager", self.manager_settings)
+        self._add_runtime_output(self.manager_settings)
         return workload
 
     def add_manager(self, workload: AetherWorkload, *, pod: Mapping[str, Any] | None = None) -> None:
