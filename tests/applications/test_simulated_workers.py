@@ -55,6 +55,17 @@ def test_a_command_returns_once_the_worker_has_followed(scenario, simulation, wo
     assert not worker.has_left
 
 
+def test_an_unchanged_slice_keeps_running(scenario, worker):
+    assert scenario.run(UPDATE) == "done"
+    unchanged, changed = NEW
+    instance = worker.node.instances[unchanged, worker.name]
+    jars = NEW | {changed: build(SHOP, "2.0.0", 2, content="rebuilt")[changed]}
+    assert scenario.run(deploy(f"{SHOP}:3.0.0", jars)) == "done"
+    assert changed not in worker.artifacts
+    assert worker.node.instances[unchanged, worker.name] is instance
+    assert not worker.has_left
+
+
 def test_it_writes_only_changes_and_never_while_a_core_node_starts(simulation, worker):
     simulation.sleep(4)
     worker.core_writes.clear()

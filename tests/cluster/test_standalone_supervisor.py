@@ -198,7 +198,7 @@ def test_only_the_first_workers_watch_a_deployment_and_download_ahead(worker, ke
     record = "2;current g:app:2 g:web:2 3 0 a1 g:web:2;current g:app:2 g:other:2 3 0 - g:other:2"
     overrides = {f"aether-infra.{key}": each for key, each in (keys | {"desired": record}).items()}
     commands = f"""get() {{ echo '{json.dumps(overrides)}'; }}
-        own_part=keeper; mkdir -p "$TMP/parts"; sleep() {{ echo "$1"; }}; download_jar() {{ echo "$1"; }}
+        pause() {{ echo "$(($1))"; }}; sleep() {{ echo "$1"; }}; download_jar() {{ echo "$1"; }}
         create joined-once; record=1; query_next_core_node; await_follower_round"""
     assert worker(commands) == expected
 

@@ -30,7 +30,7 @@ call() {
 }
 request() { call REQUEST "$@"; }
 now() { read -r clock </tmp/clock && echo "$clock"; }
-pause() { call PAUSE "$1"; }
+pause() { call PAUSE "$(($1))"; } # Like `feed_watchdog`, it fails for a fraction.
 sleep() { call PAUSE "$1"; }
 log() { call LOG "$*"; }
 resolve_host() { :; }
