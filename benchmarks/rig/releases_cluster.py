@@ -166,7 +166,8 @@ class ReleasesCluster(BenchmarkCluster):
             }
             if any(self._list_slices(node) != slices for node in self.processes):
                 return False
-            return try_cli(self.nodes[0], "status", program=self._program).returncode == 0
+            status = try_cli(self.nodes[0], "status", program=self._program)
+            return not status.returncode and "Cluster is healthy" in status.stdout
 
         self.wait_for("one version runs, and status is healthy", has_settled)
         return self._read_version(self.nodes[0])

@@ -155,6 +155,14 @@ def test_the_turn_of_one_worker_hides_no_failure_of_another(simulation, capsys):
         assert each in warnings
 
 
+def test_a_repeated_renewal_of_the_released_lock_is_deleted_again(simulation):
+    config = simulation.cluster.config
+    config |= {"aether-infra.desired": "2", f"{WORKER_KEY}a": "- serving 1;;;"}
+    config |= {f"aether-infra.lock.{each}": "hold 1 30" for each in ("own", "other")}
+    wait_for_workers(simulation.connect("node-1"), 3, released_lock="lock.own")
+    assert [key for key in config if ".lock." in key] == ["aether-infra.lock.other"]
+
+
 def test_a_deletion_reaches_a_worker_that_has_also_missed_a_restart_of_the_core_nodes(scenario):
     fleet = Fleet(scenario, 1)
     fleet.workers[0].is_cut_off = True

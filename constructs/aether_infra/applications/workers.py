@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Iterable
+from contextlib import suppress
 from typing import Final
 
 from aether_infra.applications.core_reports import CoreReports
-from aether_infra.applications.desired import SharedState
+from aether_infra.applications.desired import SharedState, delete_key
 from aether_infra.cluster.protocol import FOLLOW_SECONDS
 from aether_infra.errors import AetherInfraError
 from aether_infra.plural import count
 from aether_infra.progress import report
-from aether_infra.remote.management_api import ManagementApi
+from aether_infra.remote.management_api import ApiError, ManagementApi
 from aether_infra.remote.membership import read_membership
 
 POLL_SECONDS: Final = 0.2
@@ -22,7 +23,11 @@ READ_SECONDS: Final = 10
 
 
 def wait_for_workers(
-    api: ManagementApi, seconds: float, follow_seconds: float = FOLLOW_SECONDS, known: Iterable[str] = ()
+    api: ManagementApi,
+    seconds: float,
+    follow_seconds: float = FOLLOW_SECONDS,
+    known: Iterable[str] = (),
+    released_lock: str = "",
 ) -> None:
     """Warn about each worker that cannot run the record, or does not in time. The change itself has succeeded.
 
@@ -33,15 +38,18 @@ def wait_for_workers(
         seconds: the limit for the whole wait.
         follow_seconds: how long a worker may take, unless workers are taking turns or cannot report.
         known: the workers that had a report during the change.
+        released_lock: the key of the change's lock.
     """
     try:
-        for warning in _wait(api, time.monotonic() + seconds, follow_seconds, known):
+        for warning in _wait(api, time.monotonic() + seconds, follow_seconds, known, released_lock):
             report(f"warning: {warning}: see aether-infra status")
     except AetherInfraError as error:
         report(f"warning: cannot check whether the workers have followed: {error}")
 
 
-def _wait(api: ManagementApi, deadline: float, follow_seconds: float, known: Iterable[str]) -> list[str]:
+def _wait(
+    api: ManagementApi, deadline: float, follow_seconds: float, known: Iterable[str], released_lock: str
+) -> list[str]:
     state = SharedState.read(api.within(READ_SECONDS))
     generation = state.record.generation
     failed = {name for name, each in state.workers.items() if each.state == "failed"}
@@ -58,6 +66,10 @@ def _wait(api: ManagementApi, deadline: float, follow_seconds: float, known: Ite
         state = SharedState.read(api.within(READ_SECONDS))
         waiting = _select_waiting(waiting, state, generation)
         if waiting and time.monotonic() - searched_at >= OBSTACLE_SECONDS:
+            if released_lock in state.locks:
+                # Aether has repeated a renewal after the release. No worker would report until the key has expired.
+                with suppress(ApiError):
+                    delete_key(api.within(READ_SECONDS), released_lock)
             obstacle = _find_obstacle(api.within(READ_SECONDS), state)
             searched_at = time.monotonic()
         if obstacle:
