@@ -15,24 +15,55 @@ import io.netty.handler.codec.http.HttpResponseStatus;
 import io.netty.handler.codec.http.HttpVersion;
 import io.netty.handler.codec.http.TooLongHttpHeaderException;
 import io.netty.handler.codec.http.TooLongHttpLineException;
+import java.io.File;
+import java.nio.file.Path;
 import org.pragmatica.http.HttpMethod;
 import org.pragmatica.http.server.NettyHttpServer.HttpServerInitializer;
 
 /** Adds handlers to the connections of the application port and of the management API. */
 public final class Connections {
+    /** The directory of the files that the node shares with its supervisor. */
+    static final Path SUPERVISOR_FILES = Path.of(System.getProperty("aether-infra.drain", "/tmp"));
+    private static final int LIMIT = Integer.getInteger("aether-infra.max-concurrent-requests", 0);
+
     public static void open(HttpServerInitializer server, SocketChannel connection) {
         server.initChannel(connection);
         ChannelPipeline pipeline = connection.pipeline();
-        Framing.install(pipeline);
-        String aggregator = pipeline.context(HttpObjectAggregator.class).name();
-        pipeline.addAfter(aggregator, "screening", new Screening());
-        if (server.config.name().equals("app-http")) {
-            // In this place, it also sees the aggregator's rejection of a large body.
-            pipeline.addBefore(aggregator, "cors", new CorsHeaders());
+        Framing framing = Framing.install(pipeline);
+        ChannelHandlerContext aggregator = pipeline.context(HttpObjectAggregator.class);
+        pipeline.addAfter(aggregator.name(), "screening", new Screening());
+        if (!server.config.name().equals("app-http")) {
+            return;
+        }
+        // Each handler sees the responses of those after it, including the aggregator's rejection of a large body.
+        pipeline.addBefore(aggregator.name(), "pipelining", new Pipelining());
+        pipeline.addBefore(aggregator.name(), "cors", new CorsHeaders());
+        pipeline.addBefore(aggregator.name(), "counts", new RequestCounts());
+        if (Deadlines.TIMEOUT_SECONDS > 0) {
+            pipeline.addFirst("idle", new Deadlines.Idle());
+            pipeline.addBefore(aggregator.name(), "deadlines", new Deadlines(framing));
+        }
+        if (LIMIT > 0) {
+            pipeline.addBefore(aggregator.name(), "uploads", new Uploads((HttpObjectAggregator) aggregator.handler(), LIMIT));
+            pipeline.addAfter("screening", "availability", new Availability());
         }
     }
 
-    /** Browsers and load balancers send the next request on a connection only after the response. */
+    /** Aether responds with 404 while it lacks its routes. The supervisor knows when: see limit-requests.sh. */
+    private static final class Availability extends ChannelInboundHandlerAdapter {
+        private static final File REJECTING = SUPERVISOR_FILES.resolve("rejecting").toFile();
+
+        @Override
+        public void channelRead(ChannelHandlerContext context, Object message) {
+            if (message instanceof FullHttpRequest request && REJECTING.exists()) {
+                request.release();
+                context.writeAndFlush(Responses.createUnavailable());
+            } else {
+                context.fireChannelRead(message);
+            }
+        }
+    }
+
     private static final class CorsHeaders extends ChannelDuplexHandler {
         private String origin;
 

@@ -27,7 +27,6 @@ final class Framing extends ChannelDuplexHandler {
      * rejected expectation as a request, and assumes a body of 8 bytes for the handshake of an obsolete WebSocket draft.
      */
     private static final List<String> AMBIGUOUS_HEADERS = List.of("Transfer-Encoding", "Expect", "Sec-WebSocket-Key1");
-    private static final int CONTINUE = 100;
     /** Netty 4.2.9 has no limit, so a client that reads no response can fill the heap (GHSA-pvjx-v7vp-62vq). */
     private static final int MAX_PIPELINED = 128;
 
@@ -37,6 +36,7 @@ final class Framing extends ChannelDuplexHandler {
     /** All requests whose response has not left the node. */
     private int pipelined;
     private boolean isBetweenRequests = true;
+    private boolean isWithinBody;
     private boolean hasSkippedByte;
     /** The last request that may run has begun. */
     private boolean isEnding;
@@ -48,7 +48,7 @@ final class Framing extends ChannelDuplexHandler {
     }
 
     /** The aggregator comes later, because it removes some of those headers. */
-    static void install(ChannelPipeline pipeline) {
+    static Framing install(ChannelPipeline pipeline) {
         ChannelHandlerContext codec = pipeline.context(HttpServerCodec.class);
         var framing = new Framing((HttpServerCodec) codec.handler());
         pipeline.addBefore(codec.name(), "first-byte", new ChannelInboundHandlerAdapter() {
@@ -61,6 +61,12 @@ final class Framing extends ChannelDuplexHandler {
             }
         });
         pipeline.addAfter(codec.name(), "framing", framing);
+        return framing;
+    }
+
+    /** Whether a request has begun, but the decoder still lacks some of its headers. */
+    boolean isWithinHeaders() {
+        return !isBetweenRequests && !isWithinBody;
     }
 
     @Override
@@ -70,6 +76,7 @@ final class Framing extends ChannelDuplexHandler {
                 isEnding = true;
                 context.close();
             }
+            isWithinBody = true;
             isDiscarding = isEnding;
             isEnding |= hasSkippedByte || mustBeLast(request);
             unanswered += isDiscarding ? 0 : 1;
@@ -79,6 +86,7 @@ final class Framing extends ChannelDuplexHandler {
             return;
         }
         if (message instanceof LastHttpContent) {
+            isWithinBody = false;
             isBetweenRequests = true;
             checkFirstByte(decoder.internalBuffer());
         }
@@ -88,7 +96,7 @@ final class Framing extends ChannelDuplexHandler {
     /** A client that has pipelined requests gets all of their responses before the connection closes. */
     @Override
     public void write(ChannelHandlerContext context, Object message, ChannelPromise written) {
-        if (!(message instanceof HttpResponse response) || response.status().code() == CONTINUE) {
+        if (!(message instanceof HttpResponse response) || !Responses.isFinal(response)) {
             context.write(message, written);
             return;
         }

@@ -1,0 +1,114 @@
+package repairs.web;
+
+import static java.util.concurrent.TimeUnit.SECONDS;
+
+import io.netty.channel.ChannelDuplexHandler;
+import io.netty.channel.ChannelHandlerContext;
+import io.netty.channel.ChannelPromise;
+import io.netty.handler.codec.http.HttpContent;
+import io.netty.handler.codec.http.HttpRequest;
+import io.netty.handler.codec.http.HttpResponse;
+import io.netty.handler.codec.http.HttpResponseStatus;
+import io.netty.handler.codec.http.LastHttpContent;
+import io.netty.handler.timeout.IdleStateEvent;
+import io.netty.handler.timeout.IdleStateHandler;
+import java.util.concurrent.Future;
+import java.util.concurrent.ScheduledExecutorService;
+
+/** Responds with 408 if a request arrives too slowly, and with 504 if its response does not begin in time. */
+final class Deadlines extends ChannelDuplexHandler {
+    /** Zero means that the node has no timeouts. */
+    static final int TIMEOUT_SECONDS = Integer.getInteger("aether-infra.request-timeout-seconds", 0);
+    /** A load balancer must be the one that closes an idle connection. That of Google Cloud keeps it for ten minutes. */
+    private static final int IDLE_MARGIN_SECONDS = Integer.getInteger("aether-infra.idle-margin-seconds", 600);
+    /** Each part of a body with this size gets the whole timeout, so a large upload may take longer. */
+    private static final int PART_BYTES = 16 * 1024;
+
+    private final Framing framing;
+    private Future<?> timer;
+    /** Netty rejects an oversized body before it has arrived, so a request can have its response while it still arrives. */
+    private boolean hasResponse = true;
+    private int partBytes;
+
+    Deadlines(Framing framing) {
+        this.framing = framing;
+    }
+
+    @Override
+    public void channelRead(ChannelHandlerContext context, Object message) {
+        if (message instanceof HttpRequest) {
+            hasResponse = false;
+            partBytes = 0;
+            restartTimer(context, HttpResponseStatus.REQUEST_TIMEOUT);
+        }
+        if (message instanceof LastHttpContent) {
+            stopTimer();
+            if (!hasResponse) {
+                restartTimer(context, HttpResponseStatus.GATEWAY_TIMEOUT);
+            }
+        } else if (message instanceof HttpContent part && (partBytes += part.content().readableBytes()) >= PART_BYTES) {
+            partBytes = 0;
+            restartTimer(context, HttpResponseStatus.REQUEST_TIMEOUT);
+        }
+        context.fireChannelRead(message);
+    }
+
+    /** The decoder passes nothing on until it has all headers. */
+    @Override
+    public void channelReadComplete(ChannelHandlerContext context) {
+        if (timer == null && framing.isWithinHeaders()) {
+            hasResponse = false;
+            restartTimer(context, HttpResponseStatus.REQUEST_TIMEOUT);
+        }
+        context.fireChannelReadComplete();
+    }
+
+    @Override
+    public void write(ChannelHandlerContext context, Object message, ChannelPromise written) {
+        if (message instanceof HttpResponse response && Responses.isFinal(response)) {
+            hasResponse = true;
+            stopTimer();
+        }
+        context.write(message, written);
+    }
+
+    @Override
+    public void handlerRemoved(ChannelHandlerContext context) {
+        stopTimer();
+    }
+
+    private void restartTimer(ChannelHandlerContext context, HttpResponseStatus status) {
+        stopTimer();
+        ScheduledExecutorService eventLoop = context.executor();
+        Runnable expire = () -> {
+            if (hasResponse) {
+                context.close();
+            } else {
+                context.writeAndFlush(Responses.createProblem(status));
+            }
+        };
+        timer = eventLoop.schedule(expire, TIMEOUT_SECONDS, SECONDS);
+    }
+
+    private void stopTimer() {
+        if (timer != null) {
+            timer.cancel(false);
+            timer = null;
+        }
+    }
+
+    /** Closes a connection that is idle, or whose client has stopped reading. */
+    static final class Idle extends IdleStateHandler {
+        Idle() {
+            super(true, 0, 0, TIMEOUT_SECONDS + IDLE_MARGIN_SECONDS, SECONDS);
+        }
+
+        /** Netty sends the first event even if a long download is making progress. */
+        @Override
+        public void channelIdle(ChannelHandlerContext context, IdleStateEvent event) {
+            if (context.channel().isWritable() || !event.isFirst()) {
+                context.close();
+            }
+        }
+    }
+}

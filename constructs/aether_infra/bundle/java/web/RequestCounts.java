@@ -1,0 +1,82 @@
+package repairs.web;
+
+import static java.nio.charset.StandardCharsets.US_ASCII;
+
+import io.netty.channel.ChannelDuplexHandler;
+import io.netty.channel.ChannelHandlerContext;
+import io.netty.channel.ChannelPromise;
+import io.netty.handler.codec.http.HttpRequest;
+import io.netty.handler.codec.http.HttpResponse;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.util.Set;
+import java.util.concurrent.atomic.LongAdder;
+import java.util.concurrent.locks.LockSupport;
+
+/**
+ * Counts the responses of the application port for the supervisor: see count-requests.sh.
+ *
+ * <p>The counts go to a file, because the management API may not respond while the node sheds load.
+ */
+final class RequestCounts extends ChannelDuplexHandler {
+    static final String SHED_HEADER = "X-Aether-Infra-Shed";
+    private static final Path FILE = Connections.SUPERVISOR_FILES.resolve("request-counts");
+    private static final long INTERVAL_NANOS = 1_000_000_000;
+    private static final Set<String> HEALTH_CHECKS = Set.of("/health", "/health/");
+    private static final int SERVER_ERROR = 500;
+    private static final LongAdder RESPONSES = new LongAdder();
+    private static final LongAdder ERRORS = new LongAdder();
+    private static final LongAdder SHED = new LongAdder();
+
+    private boolean isHealthCheck;
+
+    static {
+        if (Files.exists(FILE)) {
+            Thread.ofPlatform().daemon().name("request-counts").start(RequestCounts::publish);
+        }
+    }
+
+    @Override
+    public void channelRead(ChannelHandlerContext context, Object message) {
+        if (message instanceof HttpRequest request) {
+            isHealthCheck = HEALTH_CHECKS.contains(request.uri());
+        }
+        context.fireChannelRead(message);
+    }
+
+    @Override
+    public void write(ChannelHandlerContext context, Object message, ChannelPromise written) {
+        if (message instanceof HttpResponse response && Responses.isFinal(response)) {
+            if (!isHealthCheck) {
+                count(response);
+            }
+            isHealthCheck = false;
+            response.headers().remove(SHED_HEADER);
+        }
+        context.write(message, written);
+    }
+
+    private static void count(HttpResponse response) {
+        RESPONSES.increment();
+        if (response.headers().contains(SHED_HEADER)) {
+            SHED.increment();
+        } else if (response.status().code() >= SERVER_ERROR) {
+            ERRORS.increment();
+        }
+    }
+
+    /** The line never gets shorter, so it overwrites the previous one in place. That also works while /tmp is full. */
+    private static void publish() {
+        while (true) {
+            String line = RESPONSES.sum() + " " + ERRORS.sum() + " " + SHED.sum() + "\n";
+            try {
+                Files.write(FILE, line.getBytes(US_ASCII), StandardOpenOption.WRITE);
+            } catch (IOException _) {
+                // The node may have run out of file descriptors. The next round tries again.
+            }
+            LockSupport.parkNanos(INTERVAL_NANOS);
+        }
+    }
+}
