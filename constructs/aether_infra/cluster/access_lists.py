@@ -1,6 +1,6 @@
 """The two lists that open a cluster's applications to more clients: `public_routes` and `cors_origins`.
 
-Each reaches the nodes in one environment variable, which only the web repairs and HAProxy read.
+Each reaches the nodes in one environment variable, which only the web repairs read.
 """
 
 from __future__ import annotations
@@ -100,7 +100,7 @@ CORS_ORIGINS: Final = AccessList(
     variable=cors_origins.VARIABLE,
     noun="an origin",
     example="https://shop.example.com",
-    max_entries=50,  # HAProxy searches the list in a buffer of 16 KiB.
+    max_entries=50,
     normalize=cors_origins.normalize_origin,
     includes=cors_origins.includes_origin,
     pattern=rf"\*|{_match_list(cors_origins.NORMALIZED)}",

@@ -157,7 +157,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.aether_cluster }} rejects requests beyond max_concurrent_requests"
+          summary: "{{ $labels.aether_cluster }} rejects requests that it cannot serve in time"
           description: Add capacity, or find out what the requests wait for. See aether-infra docs scale.
       - alert: AetherApplicationPortBlocked
         expr: |
@@ -286,7 +286,7 @@ groups:
       # It is critical, because no other alert can see a node whose metrics are stale.
       - alert: AetherSupervisorFailing
         expr: |
-          max without (cause) (aether_infra:problem{cause=~"supervisor|proxy"})
+          max without (cause) (aether_infra:problem{cause="supervisor"})
           or timestamp(aether_infra_last_update_timestamp_seconds) - aether_infra_last_update_timestamp_seconds > 60
         for: 1m
         labels:

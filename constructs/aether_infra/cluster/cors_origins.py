@@ -1,6 +1,6 @@
 """The origins whose pages may read the responses of a cluster's applications.
 
-Nodes and HAProxy compare the header `Origin` with each entry as a string, so an entry must be spelled as a browser
+Nodes compare the header `Origin` with each entry as a string, so an entry must be spelled as a browser
 spells it. Source: https://html.spec.whatwg.org/multipage/browsers.html#ascii-serialisation-of-an-origin
 """
 
@@ -11,7 +11,7 @@ from ipaddress import IPv4Address, IPv6Address
 from typing import Final
 
 VARIABLE: Final = "AETHER_INFRA_CORS_ORIGINS"
-"""The environment variable from which a node and its HAProxy read the origins, separated by commas."""
+"""The environment variable from which a node reads the origins, separated by commas."""
 ANY_ORIGIN: Final = "*"
 DEFAULT_PORTS: Final = {"http": 80, "https": 443}
 APP_SCHEMES: Final = ("app", "capacitor", "chrome-extension", "ionic", "moz-extension", "tauri")

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from itertools import chain
 from typing import TYPE_CHECKING, Any, Final
 
 import tomli_w
 
 from aether_infra.cluster.access_lists import ACCESS_LISTS, ACCESS_VARIABLES, AccessList
 from aether_infra.cluster.api_keys import KEY_VARIABLES
-from aether_infra.cluster.ports import MAX_PORT, HealthCheck
-from aether_infra.cluster.proxy import Proxy
+from aether_infra.cluster.ports import HealthCheck
+from aether_infra.cluster.request_limit import LIMIT_VARIABLE, TIMEOUT_VARIABLE
 
 if TYPE_CHECKING:
     from aether_infra.cluster.cluster import AetherCluster
@@ -25,7 +24,7 @@ BUNDLE_PATH: Final = "/bundle/bundle.tar"
 USER_ID: Final = 1000
 """Id of the image's user and group."""
 FORWARD_MARGIN_SECONDS: Final = 5
-"""How much longer than the load balancer a node waits for a request that it has forwarded."""
+"""How much longer than the load balancer a node waits for a response."""
 CA_KEY: Final = "ca_certificates"
 """Our key of a datasource: the certificates, in PEM format, against which the repairs verify its server."""
 RESERVED_VARIABLES: Final = frozenset({
@@ -67,8 +66,9 @@ def render_environment(cluster: AetherCluster, peers: str, node_id: str | None) 
     }
     if cluster.health.unhealthy_threshold > HealthCheck().unhealthy_threshold:
         variables["AETHER_INFRA_DRAIN_CHECKS"] = str(cluster.health.unhealthy_threshold + 1)
-    if proxy := _find_proxy(cluster):
-        variables |= proxy.environment
+    if cluster.max_concurrent_requests:
+        variables[LIMIT_VARIABLE] = str(cluster.max_concurrent_requests)
+        variables[TIMEOUT_VARIABLE] = str(cluster.idle_timeout_seconds + FORWARD_MARGIN_SECONDS)
     configured = configured_variables(cluster)
     variables |= cluster.release.restart_policy.environment([*variables, *configured])
     own = {name: value for name, value in variables.items() if value}
@@ -87,13 +87,9 @@ def render_settings_file(cluster: AetherCluster) -> str:
     if cluster.release.has_forward_timeout and not has_own_timeout:
         seconds = cluster.idle_timeout_seconds + FORWARD_MARGIN_SECONDS
         defaults["app-http"] = {"forward_timeout": f"{seconds}s"}
-    proxy = _find_proxy(cluster)
     fixed: dict[str, Mapping[str, Any]] = {
         "cluster": {"nodes": cluster.staying_nodes, **cluster.release.restart_policy.cluster_settings},
-        "app-http": {
-            "enabled": True,
-            "port": proxy.node_port if proxy else cluster.ports.application,
-        },
+        "app-http": {"enabled": True, "port": cluster.ports.application},
     }
     names = sorted({*cluster.settings, *defaults, *fixed})  # so that reordering a file restarts no node
     tables = {
@@ -145,19 +141,3 @@ def _render_java_options(cluster: AetherCluster) -> str:
         cluster.java_options,
     ]
     return " ".join(option for option in options if option)
-
-
-def _find_proxy(cluster: AetherCluster) -> Proxy | None:
-    if cluster.max_concurrent_requests is None:
-        return None
-    ports = cluster.ports
-    taken = {ports.management, ports.cluster, ports.failure_detection, ports.health}
-    nearby = chain(range(ports.application + 1, MAX_PORT + 1), range(ports.application - 1, 0, -1))
-    free = (port for port in nearby if port not in taken)
-    return Proxy(
-        limit=cluster.max_concurrent_requests,
-        port=ports.application,
-        node_port=next(free),
-        control_port=next(free),
-        timeout_seconds=cluster.idle_timeout_seconds + FORWARD_MARGIN_SECONDS,
-    )

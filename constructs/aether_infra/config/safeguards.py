@@ -6,13 +6,14 @@ owner needs those most when the cluster is unsafe.
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Iterator
 
 from aether_infra.cluster.networks import NOBODY
-from aether_infra.cluster.proxy import BUILD_IMAGE, NEEDS_PROXY
-from aether_infra.cluster.releases import is_upstream_image
+from aether_infra.cluster.request_limit import TIMEOUT_VARIABLE
 from aether_infra.cluster.tokens import contains_token
+from aether_infra.config.access_checks import explain_missing_repairs
 from aether_infra.config.authentication import find_authentication_errors
 from aether_infra.config.cluster_facts import ClusterFacts
 from aether_infra.config.database_checks import find_database_errors
@@ -76,6 +77,16 @@ def _check_variables(facts: ClusterFacts) -> Iterator[Problem]:
 
 
 @safeguard
-def _check_proxy(facts: ClusterFacts) -> Iterator[Problem]:
-    if facts.cluster.max_concurrent_requests and is_upstream_image(facts.image):
-        yield Problem("cloud.max_concurrent_requests", NEEDS_PROXY, BUILD_IMAGE)
+def _check_request_limit(facts: ClusterFacts) -> Iterator[Problem]:
+    cluster = facts.cluster
+    reason = explain_missing_repairs(cluster.release, repairs=cluster.repairs)
+    if cluster.max_concurrent_requests and reason:
+        yield Problem("cloud.max_concurrent_requests", reason)
+    if (seconds := cluster.variables.get(TIMEOUT_VARIABLE)) is None:
+        return
+    path = f"cloud.environment.{TIMEOUT_VARIABLE}"
+    if reason:
+        yield Problem(path, reason)
+    # Java would ignore any other value, or read it as an octal number.
+    elif not contains_token(seconds) and not re.fullmatch(r"[1-9][0-9]{0,7}", seconds):
+        yield Problem(path, 'must be a whole number of seconds, such as "125"')

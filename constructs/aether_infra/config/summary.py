@@ -16,7 +16,7 @@ from typing import Any, Final, TypeAlias
 from attrs import frozen
 
 from aether_infra.bundle.archive import digest_bundle
-from aether_infra.cluster import proxy
+from aether_infra.cluster.request_limit import LIMIT_VARIABLE, TIMEOUT_VARIABLE
 from aether_infra.cluster.cluster import HEAP_PLACEHOLDER, AetherCluster
 from aether_infra.cluster.node_settings import RESERVED_VARIABLES, read_access_lists
 from aether_infra.cluster.tokens import contains_token
@@ -133,10 +133,11 @@ def _summarize_access_lists(cluster: AetherCluster, config: AetherConfig | None)
 
 
 def summarize_variables(variables: Mapping[str, str]) -> Facts:
-    """The environment variables that a user can set. Except for those of the proxy, they can hold anything."""
+    """The environment variables that a user can set. Except for those of the request limit, they can hold anything."""
     names = variables.keys() - RESERVED_VARIABLES
+    shown = {LIMIT_VARIABLE, TIMEOUT_VARIABLE}
     return {
-        VARIABLE + name: Fact(variables[name], is_shown=name in proxy.VARIABLES) for name in sorted(names)
+        VARIABLE + name: Fact(variables[name], is_shown=name in shown) for name in sorted(names)
     }
 
 

@@ -54,7 +54,7 @@ CAUSES: Final = {
         RestartEffect.WORSENS,
     ),
     "shedding": Cause(
-        "requests beyond max_concurrent_requests are rejected with status 503",
+        "requests beyond the node's capacity or max_concurrent_requests are rejected with status 503",
         "Add capacity, or find out what the requests wait for: see `aether-infra docs scale`",
         Severity.LOAD,
         RestartEffect.WORSENS,
@@ -93,10 +93,6 @@ CAUSES: Final = {
     ),
     "supervisor": Cause(
         "a process of the supervisor has exited or hangs", f"It is replaced within a minute. {READ_LOGS}"
-    ),
-    "proxy": Cause(
-        "HAProxy does not respond, so the node is out of the load balancer",
-        f"The supervisor replaces it within a minute. {READ_LOGS}",
     ),
     "not-serving": Cause("joined, but out of the load balancer", READ_LOGS),
     "heap": Cause(

@@ -1,6 +1,6 @@
 # Define the functions that this node's supervisor needs, and choose its main program.
 #
-# Reads: AETHER_INFRA_MAX_CONCURRENT_REQUESTS DIALECT ROLE SLOT_VARIABLES SUPERVISOR
+# Reads: DIALECT ROLE SLOT_VARIABLES SUPERVISOR
 # Sets: MAIN_PROGRAM
 
 LOADED_SCRIPTS=''
@@ -25,7 +25,7 @@ load_core_scripts() {
 load generated/protocol.sh common/join-keys.sh "generated/api-$DIALECT.sh"
 load common/timeouts.sh common/basics.sh common/json.sh common/query-nodes.sh main/supervise-parts.sh
 load main/keep-notes.sh main/record-restarts.sh main/prepare-node.sh main/load-agent.sh main/drain-node.sh
-load main/load-repairs.sh main/run-process.sh main/explain-failure.sh
+load main/load-repairs.sh main/run-process.sh main/explain-failure.sh main/limit-requests.sh reporter/count-requests.sh
 if [ "$ROLE" = worker ]; then
     load standalone/worker-timeouts.sh keeper/store-applications.sh common/blueprints.sh reporter/measure-cpu.sh
     load reporter/find-problems.sh reporter/clean-tmp.sh reporter/publish-metrics.sh reporter/report-node.sh
@@ -46,4 +46,3 @@ else
     load reporter/guard-port.sh watcher/watch-node.sh main/wait-for-turn.sh
     MAIN_PROGRAM=main/start-node.sh
 fi
-if [ -n "$AETHER_INFRA_MAX_CONCURRENT_REQUESTS" ]; then load main/proxy-timeouts.sh main/run-proxy.sh; fi

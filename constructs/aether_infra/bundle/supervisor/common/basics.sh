@@ -53,11 +53,7 @@ set_flag() { # file, command that says whether it exists
     shift
     if "$@"; then true >"$flag"; elif [ -e "$flag" ]; then rm -f "$flag"; fi
 }
-has_proxy_failed() {
-    [ -e /tmp/health/proxy ]
-}
 serve_if() { # command that says whether Aether can serve
-    if has_proxy_failed; then set -- false; fi
     set_flag /tmp/health/serving "$@"
 }
 leave_load_balancer() {

@@ -1,5 +1,5 @@
 # The timeouts of the supervisor that no setting controls, in seconds. `docs/reference/timeouts.md` adds them up.
-# `proxy-timeouts.sh`, `worker-timeouts.sh` and `slot-timeouts.sh` have those that only some supervisors need, and
+# `worker-timeouts.sh` and `slot-timeouts.sh` have those that only some supervisors need, and
 # `cluster/protocol.py` those that the CLI shares.
 #
 # Reads: AETHER_INFRA_DRAIN_CHECKS API_DROPS_ROUTES INTERVAL_SECONDS
@@ -77,7 +77,7 @@ PASSING_UPDATE_TIMEOUT=30
 # The number of health checks after which every load balancer has noticed a change.
 DRAIN_CHECKS=3
 if [ -n "$AETHER_INFRA_DRAIN_CHECKS" ]; then DRAIN_CHECKS=$AETHER_INFRA_DRAIN_CHECKS; fi
-# Time for a drain to reach the proxy, Java and their busy clients.
+# Time for a drain to reach Java and its busy clients.
 DRAIN_MARGIN=2
 # Between SIGTERM and SIGKILL.
 KILL_TIMEOUT=30

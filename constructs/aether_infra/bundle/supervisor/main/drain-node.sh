@@ -1,7 +1,7 @@
 # Move the clients of a node that leaves the load balancer to other nodes.
 #
-# A connection outlives the load balancer's choice of a node, and a stopping Aether responds to it with 500. So the proxy
-# and the repair `drain` close each connection after its next response. They also fail the health check of a node port.
+# A connection outlives the load balancer's choice of a node, and a stopping Aether responds to it with 500. So the
+# repair `drain` closes each connection after its next response. It also fails the health check of a node port.
 #
 # /tmp/stopping  exists once the container is about to stop. A pod's preStop hook creates it
 # /tmp/leaving   has the time since which a pod has stayed ready only for `ready_if`
@@ -48,9 +48,7 @@ update_drain() {
     elif [ "$drain_state" = draining ] && [ "$(seconds_since "$draining_since")" -ge $((DRAIN_CHECKS * INTERVAL_SECONDS)) ]; then
         drain_state=drained
         set_flag /tmp/drained true
-        if includes run-proxy.sh; then renew_proxy; fi
     fi
-    if includes run-proxy.sh; then update_proxy_drain; fi
 }
 # The last step before Java gets SIGTERM in a container that stops.
 drain_node() { # seconds that load balancers need to notice
@@ -58,5 +56,4 @@ drain_node() { # seconds that load balancers need to notice
     update_drain
     pause "$1"
     if [ "$drain_state" = draining ] && [ "$(seconds_since "$draining_since")" -le "$DRAIN_MARGIN" ]; then pause "$DRAIN_MARGIN"; fi
-    if includes run-proxy.sh; then stop_proxy; fi
 }

@@ -32,7 +32,6 @@ report_unready() { # reason
     echo "$1" 2>/dev/null >/tmp/health/reason.txt
 }
 report_readiness() { # command that prints why the node does not serve
-    if has_proxy_failed; then set -- echo 'HAProxy does not respond'; fi
     if [ ! -e /tmp/health/serving ]; then
         report_unready "$("$@")"
     elif [ -e /tmp/health/reason.txt ]; then

@@ -68,7 +68,6 @@ prepare_node() { # additional tools that this supervisor needs
     if includes guard-port.sh && [ "$REPAIRS" = on ]; then close_port; fi
     write_key_files
     write_maven_settings
-    if includes run-proxy.sh; then start_proxy; fi
     start_part health-server exec_health_server
     load_notes
     announce_restart 'the container ended without notice'

@@ -8,10 +8,12 @@ launch_node() { # the command that starts the node; default: Java
     rm -f /tmp/heap-used
     forget_repairs
     mkfifo /tmp/stderr
-    if includes run-proxy.sh; then accept_requests_if false; fi
+    accept_requests_if false
+    reset_request_counts
     report_unready 'Aether is starting'
     record_start
     {
+        add_limit_options
         add_agent_option
         if includes isolate-node.sh; then isolate_node; fi
         add_repairs_option

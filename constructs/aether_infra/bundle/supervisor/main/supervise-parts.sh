@@ -39,15 +39,12 @@ stop_parts() { # names
 responds_itself() { # name
     case $1 in
     health-server) has_supervisor 127.0.0.1 && has_health_port=yes ;;
-    proxy) includes run-proxy.sh && query_proxy / >/dev/null ;;
     relay) kill -CONT "$part_pid" ;; # it only waits for its pipes, as its successor would
     *) return 1 ;;
     esac
 }
 count_down() { # name; fails if its time is up
     read -r seconds_left <"/tmp/parts/$1.seconds"
-    # One more failed query confirms what `probe_proxy` has found.
-    if [ "$1" = proxy ] && has_proxy_failed; then seconds_left=0; fi
     if [ "$seconds_left" -le $((PART_TIMEOUT / 2)) ] && responds_itself "$1"; then seconds_left=$((PART_TIMEOUT + unchecked_seconds)); fi
     [ "$seconds_left" -gt 0 ] && overwrite_file "/tmp/parts/$1.seconds" $((seconds_left - unchecked_seconds))
 }
@@ -66,7 +63,7 @@ check_part() { # name; fails if it had to be replaced
 }
 check_parts() {
     failed_part=''
-    for checked_part in health-server reporter relay watcher keeper proxy; do
+    for checked_part in health-server reporter relay watcher keeper; do
         check_part "$checked_part" || failed_part=$checked_part
     done
     set_flag /tmp/health/supervisor [ -n "$failed_part" ]

@@ -4,12 +4,12 @@
 # /tmp/saved           has a copy of the saved record, for the parts that must not touch /data
 # /tmp/addresses       has a line `HOST ADDRESS` for each core node, which `get` uses while DNS fails
 #
-# Reads: APPLICATION_TIMEOUT DISK_TIMEOUT KEY_ADDRESS NODE_SETTINGS NOT_SERVING_TIMEOUT TIMED_OUT WORKER core_peers
-#   is_core java others own_host
+# Reads: APPLICATION_TIMEOUT DISK_TIMEOUT HTTP_ERROR KEY_ADDRESS NODE_SETTINGS NOT_SERVING_TIMEOUT TIMED_OUT WORKER
+#   core_peers is_core java others own_host
 # Sets: KNOWN_PROBLEMS record_copy
 
-KNOWN_PROBLEMS='overloaded application-port management-port dns data-hung tmp-full supervisor not-serving heap metrics-agent'
-# Aether has no limit on concurrent requests. Each one that waits for the CPU holds a thread, until those run out.
+KNOWN_PROBLEMS='overloaded shedding application-port management-port dns data-hung tmp-full supervisor not-serving heap metrics-agent'
+# Each request that waits for the CPU holds a thread.
 OVERLOAD_THREADS=100
 
 count_runnable_threads() {
@@ -19,9 +19,9 @@ query_application_port() {
     application_port=${application_port:-$(echo "$NODE_SETTINGS" | sed -n '/^.app-http.$/,/^\[/s/^port = //p')}
     request "$APPLICATION_TIMEOUT" "http://127.0.0.1:$application_port/health" >/dev/null 2>&1
 }
-# A process that is frozen or deadlocked shows neither sign.
+# A process that is frozen or deadlocked shows neither sign. An error is a response too: see `limit-requests.sh`.
 is_working() {
-    grep -qs ') R ' /proc/"$java"/task/*/stat || query_application_port
+    grep -qs ') R ' /proc/"$java"/task/*/stat || query_application_port || [ $? = "$HTTP_ERROR" ]
 }
 # Slices run on the event loops of that port.
 is_application_port_blocked() {
@@ -86,7 +86,7 @@ find_problems() {
     if includes overrides.sh; then set_flag /tmp/health/dns is_dns_failing; fi
     set_flag /tmp/health/overloaded [ "$(count_runnable_threads)" -ge "$OVERLOAD_THREADS" ]
     set_flag /tmp/health/application-port is_application_port_blocked
-    if includes run-proxy.sh; then observe_proxy; fi
+    observe_requests
     set_flag /tmp/health/tmp-full is_tmp_full
     set_flag /tmp/health/not-serving has_stopped_serving
     set_flag /tmp/health/metrics-agent is_agent_failing

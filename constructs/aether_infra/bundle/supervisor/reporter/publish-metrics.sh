@@ -46,7 +46,7 @@ print_metrics() {
         echo "$application_gauges"
     fi
     if includes report-worker.sh; then print_worker_metrics; fi
-    if includes run-proxy.sh; then print_proxy_metrics; fi
+    print_request_metrics
     print_gauge last_update_timestamp_seconds "$(now)"
 }
 read_node_metrics() { # sets `node_metrics`

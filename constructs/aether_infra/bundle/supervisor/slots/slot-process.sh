@@ -67,7 +67,6 @@ watch_process() {
             return
         fi
         advance_join
-        if includes run-proxy.sh; then accept_requests_if should_slot_serve; fi
         serve_if should_slot_serve
         set_flag /tmp/health/ready [ -e /tmp/health/serving ]
         set_flag /tmp/connected [ "$health" = healthy ]

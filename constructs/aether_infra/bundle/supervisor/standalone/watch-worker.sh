@@ -96,7 +96,6 @@ is_worker_serving() {
     [ -e /tmp/health/serving ]
 }
 can_worker_respond() {
-    if has_proxy_failed; then return 1; fi
     [ "$worker_condition" != dead ]
 }
 publish_worker_state() {
@@ -109,7 +108,7 @@ publish_worker_state() {
         ;;
     unrecognized | lacking | hung | dead) set_flag "$WORKER/failed" true ;;
     esac
-    if includes run-proxy.sh; then accept_requests_if expects_requests; fi
+    accept_requests_if expects_requests
     serve_if [ "$worker_condition" = running ]
     ready_if is_worker_serving can_worker_respond
     set_flag /tmp/health/standalone-agent [ "$worker_condition" = unrecognized ]

@@ -83,7 +83,7 @@ is_connected_to_all() {
 }
 publish_state() {
     # There is no decision if awk could not run.
-    if includes run-proxy.sh && [ -n "$should_serve" ]; then accept_requests_if can_respond; fi
+    if [ -n "$should_serve" ]; then accept_requests_if can_respond; fi
     if [ -n "$should_serve" ]; then serve_if [ "$should_serve" = yes ]; fi
     set_flag /tmp/health/member is_voting_member
     ready_if should_be_ready leaves_on_purpose
@@ -94,7 +94,6 @@ publish_state() {
     report_readiness describe_state
 }
 is_about_to_change() {
-    if has_proxy_failed; then return; fi
     if [ -e /tmp/unmanaged ]; then return 1; fi
     if is_starved && [ "$state" = dead ]; then return 1; fi # each round takes the CPU from Java
     [ "$should_serve" = no ] || [ "$state" != connected ] || [ "$is_complete" = no ] || [ -n "$locks" ] ||

@@ -1,0 +1,27 @@
+# Pass `max_concurrent_requests` and its timeout to the repairs, and tell them when the node cannot serve.
+#
+# /tmp/rejecting  exists while a node with a limit responds to every request with 503: see `java/web/Connections.java`
+#
+# Reads: AETHER_INFRA_MAX_CONCURRENT_REQUESTS AETHER_INFRA_PROXY_TIMEOUT_SECONDS DRAIN_CHECKS INTERVAL_SECONDS
+#   has_joined idle_seconds is_suspended should_serve state
+# Sets: nothing
+
+add_property() { # name, value or nothing
+    if [ -n "$2" ]; then export JAVA_TOOL_OPTIONS="-Daether-infra.$1=$2${JAVA_TOOL_OPTIONS:+ $JAVA_TOOL_OPTIONS}"; fi
+}
+# Call it in the node's subshell.
+add_limit_options() {
+    add_property max-concurrent-requests "$AETHER_INFRA_MAX_CONCURRENT_REQUESTS"
+    add_property request-timeout-seconds "$AETHER_INFRA_PROXY_TIMEOUT_SECONDS"
+}
+# The file stays as it is once the watcher has stopped, so the node also serves while its container drains.
+accept_requests_if() { # command
+    if [ -n "$AETHER_INFRA_MAX_CONCURRENT_REQUESTS" ]; then set_flag /tmp/rejecting fails "$@"; fi
+}
+# A node that has left the load balancer gets requests until that notices. A voter may get them for longer, if it only
+# lacks one application: see `must_stay_ready`.
+can_respond() {
+    if [ "$should_serve" = yes ]; then return; fi
+    [ "$has_joined" = yes ] && [ "$state" != dead ] && [ "$is_suspended" != yes ] || return
+    is_voting_member || { [ ! -e /tmp/rejecting ] && [ "$idle_seconds" -lt $(((DRAIN_CHECKS + 1) * INTERVAL_SECONDS)) ]; }
+}
