@@ -33,7 +33,6 @@ ALERT_OF_CAUSE = {
     "lost-state": "AetherStateLost",
     "tmp-full": "AetherTmpFull",
     "supervisor": SUPERVISOR,
-    "proxy": SUPERVISOR,
     "not-serving": "AetherNodeNotServing",
     "metrics-agent": "AetherMetricsAgentFailing",
     "heap": "AetherHeapNearlyFull",

@@ -42,13 +42,12 @@ def shell(request, tmp_path_factory):
         *,
         variant="core",
         repairs="none",
-        with_proxy=False,
         dialect=ALPHA,
         **variables,
     ):
         assignments = "".join(f'{name}="$1"\nshift\n' for name in variables)
         directory = mkdtemp(dir=parent)
-        functions = load_functions(directory, variant, dialect, repairs=repairs, with_proxy=with_proxy)
+        functions = load_functions(directory, variant, dialect, repairs=repairs)
         script = f'awk() {{ {awk} "$@"; }}\n{functions}TMP=$SANDBOX\n{assignments}{commands}'
         program = Path(f"{directory}.sh")  # An argument can have only 128 KiB.
         program.write_text(script, "utf-8")

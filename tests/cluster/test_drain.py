@@ -18,9 +18,9 @@ SERVING = "touch health/serving health/ready; update_drain"
 
 @pytest.fixture
 def run(shell):
-    def run(commands: str, *, with_proxy: bool = False, **health: int) -> list[str]:
+    def run(commands: str, **health: int) -> list[str]:
         environment = AetherCluster(name="shop", health=HealthCheck(**health)).environment("a:a:1", "a")
-        return shell(CLOCK + commands, "", environment, with_proxy=with_proxy).splitlines()
+        return shell(CLOCK + commands, "", environment).splitlines()
 
     return run
 
@@ -70,16 +70,4 @@ def test_a_stopping_container_drains_even_without_a_delay(run, delay, seconds):
 
 @pytest.mark.parametrize("stop", ["leave_load_balancer; drain_node 0", "touch stopping; update_drain"])
 def test_a_container_that_stops_in_its_first_second_of_serving_drains(run, stop):
-    commands = f"""
-        query_proxy() {{ echo "$1" >>queries; }}
-        update_drain; serve_if true; {stop}; ls draining; cat queries"""
-    assert run(commands, with_proxy=True) == ["draining", "/draining/1"]
-
-
-def test_the_proxy_is_told_of_each_change_until_it_confirms(run):
-    commands = f"""
-        query_proxy() {{ echo "$1" >>queries; "$responds"; }}
-        {SERVING}; leave_load_balancer
-        responds=false; update_drain; update_drain
-        responds=true; serve_if true; update_drain; update_drain; cat queries"""
-    assert run(commands, with_proxy=True) == ["/draining/1", "/draining/1", "/draining/0"]
+    assert run(f"update_drain; serve_if true; {stop}; ls draining") == ["draining"]

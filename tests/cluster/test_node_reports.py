@@ -98,7 +98,7 @@ def test_cpu_use_is_relative_to_the_lowest_limit(shell, units, cgroup_v2, cgroup
 
 def test_status_explains_every_problem_that_a_supervisor_reports(shell):
     [of_workers] = re.findall("(?m)^KNOWN_PROBLEMS=.*", read_source("report-worker.sh"))
-    assert set(shell(f'{of_workers}; echo "$KNOWN_PROBLEMS"', with_proxy=True).split()) == set(CAUSES)
+    assert set(shell(f'{of_workers}; echo "$KNOWN_PROBLEMS"').split()) == set(CAUSES)
 
 
 @pytest.mark.parametrize(

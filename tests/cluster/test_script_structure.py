@@ -102,10 +102,10 @@ def test_a_script_asks_only_for_scripts_that_exist() -> None:
     assert {*asked} <= {PurePosixPath(path).name for path in SOURCES}
 
 
-@pytest.mark.parametrize(("with_proxy", "printed"), [(True, "yes\n"), (False, "no\n")])
-def test_a_supervisor_knows_its_scripts_whatever_the_environment_says(shell, with_proxy, printed) -> None:
-    commands = "includes run-proxy.sh && echo yes || echo no"
-    assert shell(commands, "", {"LOADED_SCRIPTS": "main/run-proxy.sh"}, with_proxy=with_proxy) == printed
+@pytest.mark.parametrize(("variant", "printed"), [("core", "yes\n"), ("worker", "no\n")])
+def test_a_supervisor_knows_its_scripts_whatever_the_environment_says(shell, variant, printed) -> None:
+    commands = "includes gate-pod.sh && echo yes || echo no"
+    assert shell(commands, "", {"LOADED_SCRIPTS": "watcher/gate-pod.sh"}, variant=variant) == printed
 
 
 def list_awk_commands() -> list[list[str]]:
@@ -139,17 +139,3 @@ def test_no_file_uses_an_unknown_key_or_route() -> None:
 def test_no_generated_variable_hides_another() -> None:
     assigned = {name for _, sets in VARIABLES.values() for name in sets}
     assert not assigned & (CONSTANTS.keys() | describe_api(ALPHA).keys())
-
-
-def list_functions(paths: tuple[str, ...]) -> set[str]:
-    return set(re.findall(r"(?m)^(\w+)\(\)", "".join(SOURCES.get(path, "") for path in paths)))
-
-
-@pytest.mark.parametrize("variant", VARIANTS)
-def test_a_node_without_the_proxy_calls_none_of_its_functions(variant) -> None:
-    scripts = list_scripts(variant, with_proxy=False)
-    missing = list_functions(list_scripts(variant)) - list_functions(scripts)
-    assert missing
-    for line in strip_comments("".join(SOURCES.get(path, "") for path in scripts)).splitlines():
-        if "includes run-proxy.sh" not in line:
-            assert missing.isdisjoint(re.findall(r"\w+", line)), line

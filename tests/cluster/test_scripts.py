@@ -32,7 +32,7 @@ def test_shellcheck_accepts_the_program_of_a_vm() -> None:
 @pytest.mark.parametrize("variant", UNUSED)
 def test_shellcheck_accepts_the_supervisor(variant) -> None:
     """It gets the files as one script, because it cannot follow `load`."""
-    texts = [read_sources()[path] for path in list_scripts(variant, with_proxy=variant != "slot")]
+    texts = [read_sources()[path] for path in list_scripts(variant)]
     texts = [
         f"# shellcheck disable=SC2034\n{{\n{each}}}\n" if "# Generated" in each else each for each in texts
     ]

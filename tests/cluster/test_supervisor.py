@@ -302,9 +302,9 @@ def test_decision(shell, observed, expected):
     assert shell(commands, **HEALTHY | observed).split() == expected.split()
 
 
-def test_a_busy_node_does_not_restart_while_its_proxy_sheds_load(shell):
+def test_a_busy_node_does_not_restart_while_it_sheds_load(shell):
     commands = 'mkdir "$TMP/health"; touch "$TMP/health/shedding"; decide; echo "${action:-wait}"'
-    assert shell(commands, with_proxy=True, state="busy", **HEALTHY) == "wait\n"
+    assert shell(commands, state="busy", **HEALTHY) == "wait\n"
 
 
 def test_a_quorum_is_more_than_half(shell):

@@ -123,9 +123,19 @@ def list_errors(*lines: str) -> dict[str, str]:
             {"that release": f'cluster.version = "1.0.0-rc4"\n{PREVIEW}'},
         ),
         (
-            "cloud.max_concurrent_requests = 8",
+            "cloud.max_concurrent_requests = 8\ncloud.repairs = false",
             "cloud.max_concurrent_requests",
-            {"image": f"cloud.max_concurrent_requests = 8\n{OWN_IMAGE}"},
+            {"remove one": "cloud.max_concurrent_requests = 8", "of the two": "cloud.repairs = false"},
+        ),
+        (
+            f"cloud.max_concurrent_requests = 8\n{PREVIEW}",
+            "cloud.max_concurrent_requests",
+            {"remove it": PREVIEW, "use Aether 1.0.0-alpha": "cloud.max_concurrent_requests = 8"},
+        ),
+        (
+            'cloud.environment.AETHER_INFRA_PROXY_TIMEOUT_SECONDS = "0125"',
+            "cloud.environment.AETHER_INFRA_PROXY_TIMEOUT_SECONDS",
+            {'"125"': 'cloud.environment.AETHER_INFRA_PROXY_TIMEOUT_SECONDS = "125"'},
         ),
     ],
 )

@@ -34,8 +34,7 @@ MARKS = [
 def write_stack(construct: type[Any], path: Path, **settings: Any) -> Path:
     """Write the Terraform JSON of a stack with one cluster."""
     stack = TerraformStack(App(), "test")
-    image = "my-node:1.0.0" if settings.get("max_concurrent_requests") else DEFAULT_IMAGE
-    construct(stack, "cluster", image=image, cluster=AetherCluster(name="test", **settings))
+    construct(stack, "cluster", image=DEFAULT_IMAGE, cluster=AetherCluster(name="test", **settings))
     path.write_text(Testing.synth(stack), encoding="utf-8")
     return path
 

@@ -138,7 +138,6 @@ CONTEXTS: Mapping[str, Values] = {
     "cloud.worker_mode": {"min_nodes": ABSENT, "max_nodes": ABSENT, "spot": ABSENT},
     "cloud.retiring_nodes": {"cluster.nodes": 5, "min_nodes": 6, "max_nodes": 12},
     "cloud.manager": MANAGER | {"max_nodes": 12},
-    "cloud.max_concurrent_requests": {"cloud.image": "ghcr.io/acme/aether-node:1.0.0"},
     "backups": {"cloud.protect": False},
     "database": {"database.name": "shop"},
     "database_security_group": {"database.name": "shop"},

@@ -6,7 +6,7 @@ import os
 import re
 import subprocess
 import zipfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from unittest.mock import patch
@@ -87,11 +87,12 @@ def run_node(
     node_jar: Path | None = None,
     application: Path = DEMO_JAR,
     api_keys: str = "",
+    cors_origins: Sequence[str] = (),
 ) -> Iterator[Node]:
     """Run a node with further options of Java, tables of settings and API keys, and deploy a build of the demo."""
     ports = Ports(management=reserve_port(), application=reserve_port(), cluster=reserve_port())
     settings = {"slice": {"repositories": ["builtin"]}, **(tables or {})}
-    cluster = AetherCluster(name="single", ports=ports, settings=settings)
+    cluster = AetherCluster(name="single", ports=ports, settings=settings, cors_origins=cors_origins)
     environment = cluster.environment(f"node-1:127.0.0.1:{ports.cluster}", "node-1")
     environment |= {"CORE_MAX": "1", "AETHER_API_KEYS": f"{KEY}:admin:service:ADMIN;{api_keys}"}
     (directory / "node.toml").write_text(environment["NODE_SETTINGS"], "utf-8")

@@ -66,7 +66,6 @@ def load_functions(
     dialect: Dialect = ALPHA,
     *,
     repairs: str = "none",
-    with_proxy: bool = False,
 ) -> str:
     """Shell code that does what `start.sh` does before it runs the main program. It keeps the script's arguments."""
     start = read_source("start.sh")
@@ -74,7 +73,6 @@ def load_functions(
     lines = [
         f"SANDBOX={shlex.quote(str(sandbox))}",
         *([': "${SLOT_VARIABLES:=NODE_SETTINGS}"'] if variant == "slot" else []),
-        *([': "${AETHER_INFRA_MAX_CONCURRENT_REQUESTS:=8}"'] if with_proxy else []),
         f'set -- {"worker" if variant == "worker" else "core"} {dialect.name} {repairs} "$@"',
         start.removesuffix(RUN_MAIN_PROGRAM).replace(OWN_DIRECTORY, str(write_confined_supervisor())),
     ]
@@ -82,11 +80,11 @@ def load_functions(
 
 
 @cache
-def list_scripts(variant: Variant, *, with_proxy: bool = True) -> tuple[str, ...]:
+def list_scripts(variant: Variant) -> tuple[str, ...]:
     """The paths of the scripts that a supervisor runs, in their order. The last one is its main program."""
     require_linux()
     script = (
-        load_functions("/nonexistent", variant, with_proxy=with_proxy) + "echo $LOADED_SCRIPTS $MAIN_PROGRAM"
+        load_functions("/nonexistent", variant) + "echo $LOADED_SCRIPTS $MAIN_PROGRAM"
     )
     environment = {"PATH": os.environ["PATH"], "CORE_MAX": "1"}
     loaded = subprocess.check_output(["sh", "-c", script], env=environment, text=True, timeout=60).split()

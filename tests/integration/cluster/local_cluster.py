@@ -159,8 +159,7 @@ class Node(threading.Thread):
         super().__init__(daemon=True)
         self.number, self.definition, self.options = number, definition, options
         self.id, self.settings = definition.id, definition.environment
-        self.aether_port = tomllib.loads(self.settings["NODE_SETTINGS"])["app-http"]["port"]
-        self.application_port = int(self.settings.get("AETHER_INFRA_PROXY_PORT", self.aether_port))
+        self.application_port = tomllib.loads(self.settings["NODE_SETTINGS"])["app-http"]["port"]
         self.log = options.logs / f"{self.id}.log"
         self.log.touch()
         dns = WORK / f"resolv.conf-{number}"

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from cluster_scenarios import NEEDS_REAL_NODES
-from haproxy import read_response
+from raw_http import read_response
 from repair_options import load_repairs
 from servers import wait_for
 from single_node import KEY, Node, run_node

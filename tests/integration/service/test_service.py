@@ -1,6 +1,6 @@
 """A service on real nodes: the manual's database, the API keys, and each row of the table of Aether's features.
 
-It needs Debian's PostgreSQL and HAProxy, Maven, openssl and iptables.
+It needs Debian's PostgreSQL, Maven, openssl and iptables.
 """
 
 from __future__ import annotations

@@ -41,10 +41,11 @@ def scenario(subtests, patched_jar):
 
 
 @pytest.mark.parametrize("callers", ["keys", "tokens"])
-def test_every_node_gives_the_right_responses_with_and_without_haproxy(callers, scenario, tmp_path):
+def test_every_node_gives_the_right_responses(callers, scenario, tmp_path):
     settings = {"app-http": TOKENS} if callers == "tokens" else {}
+    limit = 32 if callers == "tokens" else None
     stack = write_stack(
-        FargateCluster, tmp_path / "stack.json", **WEB, settings=settings, max_concurrent_requests=32
+        FargateCluster, tmp_path / "stack.json", **WEB, settings=settings, max_concurrent_requests=limit
     )
     scenario(stack, Step.START, *map(Stress, ["release", "check_table", "check_management_api", "browse"]))
 

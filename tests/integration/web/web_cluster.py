@@ -131,17 +131,13 @@ class WebCluster(Cluster):
         self.wait_for("every node serves", lambda: all(map(serves, self.all_nodes)))
 
     def check_table(self) -> None:
-        """Send every request to every node on a kept connection, also past HAProxy if it runs."""
+        """Send every request to every node on a kept connection."""
         problems, count = [], 0
         for node in self.all_nodes:
-            for port in {node.application_port, node.aether_port}:
-                with connect(node, port) as connection:
-                    for row in list_rows():
-                        count += 1
-                        problems += [
-                            f"{node.id}:{port} {str(row)[:150]}: {each}"
-                            for each in self.check(connection, row)
-                        ]
+            with connect(node, node.application_port) as connection:
+                for row in list_rows():
+                    count += 1
+                    problems += [f"{node.id} {str(row)[:150]}: {each}" for each in self.check(connection, row)]
         log(f"{count} requests, {len(problems)} problems")
         assert not problems, "\n".join(problems)
 
