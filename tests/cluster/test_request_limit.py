@@ -30,7 +30,9 @@ LIMITED = {LIMIT_VARIABLE: "8", "INTERVAL_SECONDS": "10"}
 )
 def test_java_gets_the_limit_and_its_timeout(shell, settings, properties):
     environment = AetherCluster(name="shop", **settings).environment("a:a:1", "a")
-    commands = "export JAVA_TOOL_OPTIONS=-Down; add_limit_options; exec_with_environment printenv JAVA_TOOL_OPTIONS"
+    commands = (
+        "export JAVA_TOOL_OPTIONS=-Down; add_limit_options; exec_with_environment printenv JAVA_TOOL_OPTIONS"
+    )
     options = shell(commands, "", environment).split()
     assert options == [*(f"-Daether-infra.{each}" for each in properties), "-Down"]
     assert tomllib.loads(environment["NODE_SETTINGS"])["app-http"]["port"] == 8070

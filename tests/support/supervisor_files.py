@@ -83,9 +83,7 @@ def load_functions(
 def list_scripts(variant: Variant) -> tuple[str, ...]:
     """The paths of the scripts that a supervisor runs, in their order. The last one is its main program."""
     require_linux()
-    script = (
-        load_functions("/nonexistent", variant) + "echo $LOADED_SCRIPTS $MAIN_PROGRAM"
-    )
+    script = load_functions("/nonexistent", variant) + "echo $LOADED_SCRIPTS $MAIN_PROGRAM"
     environment = {"PATH": os.environ["PATH"], "CORE_MAX": "1"}
     loaded = subprocess.check_output(["sh", "-c", script], env=environment, text=True, timeout=60).split()
     return ("start.sh", "common/environment.sh", "load.sh", *loaded)

@@ -16,9 +16,9 @@ from typing import Any, Final, TypeAlias
 from attrs import frozen
 
 from aether_infra.bundle.archive import digest_bundle
-from aether_infra.cluster.request_limit import LIMIT_VARIABLE, TIMEOUT_VARIABLE
 from aether_infra.cluster.cluster import HEAP_PLACEHOLDER, AetherCluster
 from aether_infra.cluster.node_settings import RESERVED_VARIABLES, read_access_lists
+from aether_infra.cluster.request_limit import LIMIT_VARIABLE, TIMEOUT_VARIABLE
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.disclosure import may_show
@@ -136,9 +136,7 @@ def summarize_variables(variables: Mapping[str, str]) -> Facts:
     """The environment variables that a user can set. Except for those of the request limit, they can hold anything."""
     names = variables.keys() - RESERVED_VARIABLES
     shown = {LIMIT_VARIABLE, TIMEOUT_VARIABLE}
-    return {
-        VARIABLE + name: Fact(variables[name], is_shown=name in shown) for name in sorted(names)
-    }
+    return {VARIABLE + name: Fact(variables[name], is_shown=name in shown) for name in sorted(names)}
 
 
 def summarize_settings(text: str) -> Facts:

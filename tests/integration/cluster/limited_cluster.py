@@ -63,7 +63,8 @@ class LimitedCluster(StressedCluster):
         self.wait_for("the node drains", lambda: not node.serves(""))
         assert (ping(node), node.starts) == (HTTPStatus.OK, starts + 1)
         self.wait_for(
-            "the check of a node port fails", lambda: send_raw(node, "GET /health/ HTTP/1.1").startswith(b"HTTP/1.1 503")
+            "the check of a node port fails",
+            lambda: send_raw(node, "GET /health/ HTTP/1.1").startswith(b"HTTP/1.1 503"),
         )
         assert b"connection: close" in send_raw(node, "GET /ping HTTP/1.1").lower()
 

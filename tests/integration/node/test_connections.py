@@ -36,7 +36,10 @@ def node(tmp_path_factory) -> Iterator[Node]:
         "request-timeout-seconds": TIMEOUT_SECONDS,
         "idle-margin-seconds": IDLE_SECONDS - TIMEOUT_SECONDS,
     }
-    options = [load_repairs(directory), *(f"-Daether-infra.{name}={each}" for name, each in properties.items())]
+    options = [
+        load_repairs(directory),
+        *(f"-Daether-infra.{name}={each}" for name, each in properties.items()),
+    ]
     with run_node(directory, *options, application=jar, cors_origins=[SHOP]) as started:
         yield started
 

@@ -137,7 +137,9 @@ class WebCluster(Cluster):
             with connect(node, node.application_port) as connection:
                 for row in list_rows():
                     count += 1
-                    problems += [f"{node.id} {str(row)[:150]}: {each}" for each in self.check(connection, row)]
+                    problems += [
+                        f"{node.id} {str(row)[:150]}: {each}" for each in self.check(connection, row)
+                    ]
         log(f"{count} requests, {len(problems)} problems")
         assert not problems, "\n".join(problems)
 
