@@ -49,7 +49,6 @@ class Benchmark:
         self.options = options
         self.capacities = dict.fromkeys(OVERLOADS, options.capacity)
         self.is_complete = True
-        self.proxy_rows: list[list[str]] = []
 
     def run(self, setup: Setup, faults: list[str]) -> None:
         """Measure the faults, and replace the cluster whenever it has not recovered."""
@@ -59,8 +58,6 @@ class Benchmark:
                 is_reusable = True
                 while remaining and is_reusable:
                     is_reusable = self.measure(call, setup, remaining.pop(0))
-                if setup.limit and is_reusable:
-                    self.proxy_rows = call("measure_proxy")
 
     def measure(self, call: Call, setup: Setup, fault: str) -> bool:
         """Print one row, and return whether the cluster can take the next fault."""
@@ -106,11 +103,6 @@ def main() -> None:
     if options.cluster != "ours":
         comparable = dict.fromkeys(NO_FAULT if name in PART_FAULTS else name for name in faults)
         benchmark.run(Setup("control", options.vcpus, options.control_java_options), list(comparable))
-    if benchmark.proxy_rows:
-        print()
-        print_header("one node", "without the proxy", "with it")
-        for row in benchmark.proxy_rows:
-            print_row(*row)
     sys.exit(0 if benchmark.is_complete else 1)
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import Final
 
 from attrs import asdict
 from host_speed import print_host_speed
@@ -12,9 +11,6 @@ from rig.cluster import Setup
 from rig.launch import create_parser, launch, print_header, print_row
 from rig.releases_cluster import SETTINGS
 from rig.staging_cluster import EXAMPLE
-
-LIMIT: Final = 16
-"""The example has no proxy, but its memory must suffice for one."""
 
 
 def create_setup(vcpus: float) -> Setup:
@@ -27,7 +23,7 @@ def create_setup(vcpus: float) -> Setup:
         "repairs": True,
     }
     java_options = f"-Xms{example.heap_mib}m -XX:+AlwaysPreTouch"
-    return Setup("ours", vcpus, java_options, limit=LIMIT, cluster=cluster)
+    return Setup("ours", vcpus, java_options, cluster=cluster)
 
 
 def main() -> None:

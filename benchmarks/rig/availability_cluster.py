@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from typing import Any
 
-from faults import FAULTS, IsOver, find_follower, never, repeating
+from faults import FAULTS, IsOver, never, repeating
 from local_cluster import GATEWAY, Node, log, main
 
 from rig.application import LIGHT_PATH
@@ -18,7 +18,6 @@ from rig.cluster import BenchmarkCluster
 from rig.load import closed_loop, open_loop
 from rig.observations import Sample, check_status, commits_write, count_runnable_threads, observe_node
 from rig.prometheus import Prometheus
-from rig.proxy_cost import compare_ports
 from rig.recording import STATUS_SECONDS, Recording
 
 NO_FAULT = "none"
@@ -54,22 +53,10 @@ class AvailabilityCluster(BenchmarkCluster):
 
     def measure_capacity(self, fault: str) -> float:
         """The best rate at which the cluster serves the requests of an overload."""
-        hosts = [GATEWAY]
-        if self.setup.limit:  # The proxy must not lower the capacity that it is judged by.
-            hosts = [f"{node.address}:{node.aether_port}" for node in self.nodes]
-
-        def saturate(host: str) -> float:
-            return closed_loop(
-                f"http://{host}{OVERLOADS[fault]}", CONNECTIONS // len(hosts), CAPACITY_SECONDS
-            )
-
-        rates = [sum(self.pool.map(saturate, hosts)) for _ in range(CAPACITY_SAMPLES)]
+        url = f"http://{GATEWAY}{OVERLOADS[fault]}"
+        rates = [closed_loop(url, CONNECTIONS, CAPACITY_SECONDS) for _ in range(CAPACITY_SAMPLES)]
         log(f"capacity for {fault}: {', '.join(f'{rate:.0f}' for rate in rates)} requests/s")
         return max(rates)
-
-    def measure_proxy(self) -> list[list[str]]:
-        """The rows of the table of the proxy's cost."""
-        return compare_ports(find_follower(self.nodes))
 
     def measure(self, fault: str, seconds: int, recovery_seconds: int, flood_rate: float) -> dict[str, Any]:
         """Inject a fault under load, wait for the recovery, and return the row of the table."""

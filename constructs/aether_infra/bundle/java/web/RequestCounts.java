@@ -21,7 +21,6 @@ import java.util.concurrent.locks.LockSupport;
  * <p>The counts go to a file, because the management API may not respond while the node sheds load.
  */
 final class RequestCounts extends ChannelDuplexHandler {
-    static final String SHED_HEADER = "X-Aether-Infra-Shed";
     private static final Path FILE = Connections.SUPERVISOR_FILES.resolve("request-counts");
     private static final long INTERVAL_NANOS = 1_000_000_000;
     private static final Set<String> HEALTH_CHECKS = Set.of("/health", "/health/");
@@ -53,14 +52,14 @@ final class RequestCounts extends ChannelDuplexHandler {
                 count(response);
             }
             isHealthCheck = false;
-            response.headers().remove(SHED_HEADER);
+            response.headers().remove(Shedding.HEADER);
         }
         context.write(message, written);
     }
 
     private static void count(HttpResponse response) {
         RESPONSES.increment();
-        if (response.headers().contains(SHED_HEADER)) {
+        if (response.headers().contains(Shedding.HEADER)) {
             SHED.increment();
         } else if (response.status().code() >= SERVER_ERROR) {
             ERRORS.increment();

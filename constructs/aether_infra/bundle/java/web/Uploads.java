@@ -56,7 +56,7 @@ final class Uploads extends ChannelDuplexHandler {
         // A client that is still sending would get a reset instead of the response.
         if (message instanceof LastHttpContent) {
             HttpResponse response = Responses.createUnavailable();
-            response.headers().set(RequestCounts.SHED_HEADER, "1");
+            response.headers().set(Shedding.HEADER, "1");
             context.writeAndFlush(response);
         }
     }

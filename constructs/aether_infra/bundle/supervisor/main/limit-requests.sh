@@ -7,7 +7,7 @@
 # Sets: nothing
 
 add_property() { # name, value or nothing
-    if [ -n "$2" ]; then export JAVA_TOOL_OPTIONS="-Daether-infra.$1=$2${JAVA_TOOL_OPTIONS:+ $JAVA_TOOL_OPTIONS}"; fi
+    if [ -n "$2" ]; then add_java_option "-Daether-infra.$1=$2"; fi
 }
 # Call it in the node's subshell.
 add_limit_options() {

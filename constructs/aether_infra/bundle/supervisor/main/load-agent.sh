@@ -12,8 +12,11 @@ wants_agent() {
     [ -n "$API_KEEPS_METHOD_HISTORY" ]
 }
 # Every JVM reads this variable, also that of a custom command. Call it in the node's subshell.
+add_java_option() { # option
+    export JAVA_TOOL_OPTIONS="$1${JAVA_TOOL_OPTIONS:+ $JAVA_TOOL_OPTIONS}"
+}
 add_agent() { # name, file for its report
-    export JAVA_TOOL_OPTIONS="-javaagent:${SUPERVISOR%/*}/repairs.jar=$1:$2${JAVA_TOOL_OPTIONS:+ $JAVA_TOOL_OPTIONS}"
+    add_java_option "-javaagent:${SUPERVISOR%/*}/repairs.jar=$1:$2"
 }
 add_agent_option() {
     rm -f "$AGENT_REPORT"

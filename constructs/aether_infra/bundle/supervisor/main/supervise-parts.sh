@@ -3,8 +3,8 @@
 # /tmp/parts/NAME.pid      the process and the function of a part; an empty line while it is not meant to run
 # /tmp/parts/NAME.seconds  the part's watchdog: the main process counts it down, and `feed_watchdog` resets it
 #
-# Reads: PART_CHECK_INTERVAL PART_START_TIMEOUT PART_TIMEOUT part_pid stopped_part
-# Sets: own_part part_pid
+# Reads: PART_CHECK_INTERVAL PART_START_TIMEOUT PART_TIMEOUT stopped_part
+# Sets: own_part
 
 unchecked_seconds=0 failed_checks=0 has_health_port=no
 read -r main_pid _ </proc/self/stat
