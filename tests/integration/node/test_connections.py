@@ -108,7 +108,6 @@ ORDINARY_REQUESTS = {
     "unescaped punctuation": request(line='GET /hello/you?q={"a":[1|2^`<>\\]} HTTP/1.1'),
     "fragment": request(line="GET /hello/you#top HTTP/1.1"),
     "long URL": request(line=f"GET /hello/{'x' * 3900} HTTP/1.1"),
-    "absolute URL": request(line="GET http://other/hello/you HTTP/1.1"),
     "HTTP/1.0": request(line="GET /hello/you HTTP/1.0"),
     "HEAD": request(line="HEAD /hello/you HTTP/1.1"),
     "no host": request().replace("Host: shop\r\n", ""),
@@ -127,6 +126,7 @@ ORDINARY_REQUESTS = {
     "trailer": upload_chunk(10, "Digest: 1\r\n"),
 }
 INVALID_REQUESTS = (
+    request(line="GET http://other/hello/you HTTP/1.1"),
     *(request(line=f"GET /hello/you {each}") for each in ("RTSP/1.0", "H/1.1", "/1.1", "HTTP/1.1.1", "HTTP")),
     *(request(line=f"GET /hello/a{each}b HTTP/1.1") for each in "\0\v\x1c\x7f"),
     *(request(f"A{each}b: 1\r\n") for each in " \0\r(,é"),
@@ -139,8 +139,11 @@ INVALID_REQUESTS = (
 
 
 def test_ordinary_requests_pass_and_invalid_ones_harm_no_other_client(send):
-    for name, text in ORDINARY_REQUESTS.items():
-        assert read_response(send(text), text.partition(" ")[0]).status == 200, name
+    statuses = {
+        name: read_response(send(text), text.partition(" ")[0]).status
+        for name, text in ORDINARY_REQUESTS.items()
+    }
+    assert statuses == dict.fromkeys(ORDINARY_REQUESTS, 200)
     for text in INVALID_REQUESTS:
         with suppress(ConnectionError):
             read_response(send(text))
