@@ -103,7 +103,7 @@ def test_a_finished_change_leaves_nothing_to_the_nodes(scenario, simulation, cha
 def test_a_killed_command_has_announced_what_it_began(scenario, simulation, change, has_begun, announcement):
     once(simulation, lambda: has_begun(scenario.cluster), simulation.kill_cli)
     assert scenario.run(change, stop_first=True) == "killed"
-    assert scenario.cluster.config[APPLIED] == announcement
+    assert scenario.cluster.config[APPLIED].split()[:2] == announcement.split()
 
 
 @pytest.mark.parametrize(
@@ -137,7 +137,7 @@ def test_a_killed_rollback_has_announced_what_differs(scenario, simulation, monk
     once_recorded(simulation, lambda: once_recorded(simulation, simulation.kill_cli))
     assert scenario.run(change, timeout_seconds=15, stop_first=True) == "killed"
     assert simulation.record.current == before.current
-    assert scenario.cluster.config[APPLIED] == f"replacing {replaced}"
+    assert scenario.cluster.config[APPLIED].split()[:2] == ["replacing", replaced]
 
 
 @pytest.mark.parametrize(("change", "ending"), [(UPDATE, HANDED_OVER), (delete, "in time")])

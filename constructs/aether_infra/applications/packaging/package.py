@@ -26,7 +26,7 @@ from aether_infra.applications.jars import (
 )
 from aether_infra.applications.packaging import limits
 from aether_infra.applications.packaging.resolver import Resolver
-from aether_infra.applications.packaging.stages import find_late_subscribers, find_stages
+from aether_infra.applications.packaging.stages import find_stages
 from aether_infra.applications.renaming import original_blueprint, original_jar
 from aether_infra.applications.repository import checksum, download
 from aether_infra.applications.responses import Route
@@ -55,8 +55,6 @@ class Package:
     """The routes that its slices declare; None if they are unknown."""
     size: int = 0
     """The bytes of its slices' JARs, as far as they are known."""
-    late_subscribers: Sequence[str] = ()
-    """The slices that can miss events while the version starts, unless another build of them runs."""
     slices: Mapping[str, Slice | None] = field(factory=dict)
     """Those of a version that is about to start, without suffixes. None means that only the nodes have the JAR."""
 
@@ -73,7 +71,6 @@ class _Start:
     stages: Mapping[str, int]
     """By artifact, in the order of the record."""
     problems: Sequence[Problem] = ()
-    late_subscribers: Sequence[str] = ()
 
 
 def build(
@@ -124,7 +121,7 @@ def build(
     size = sum(len(jar.content) for jar in known)
     stored_slices = {name: resolver.as_stored(jar) for name, jar in jars.items()}
     version = Version(blueprint.id, entries)
-    return Package(version, blueprint, uploads, routes, size, start.late_subscribers, stored_slices)
+    return Package(version, blueprint, uploads, routes, size, stored_slices)
 
 
 def _resolve_all(
@@ -171,7 +168,7 @@ def _plan_start(
     else:
         stages = together
     problems = [*bug_checks.check_events(api, slices, stages, is_first=is_first)]
-    return _Start(stages, problems, find_late_subscribers(slices, stages))
+    return _Start(stages, problems)
 
 
 def _run_everywhere(
@@ -268,9 +265,7 @@ def restore(api: ManagementApi, version: Version) -> Package:
         entries = tuple(
             evolve(each, stage=start.stages.get(each.artifact, 0)) for each in found.version.entries
         )
-        found = evolve(
-            found, version=Version(found.version.id, entries), late_subscribers=start.late_subscribers
-        )
+        found = evolve(found, version=Version(found.version.id, entries))
     resolver.check()
     jars = {**found.jars, **resolver.uploads}
     stored_slices = {name: resolver.as_stored(jar) for name, jar in slices.items()}
