@@ -35,7 +35,6 @@ def slice_rows(number: int, artifact: str, version: str, *states: str) -> str:
 
 
 HEAP = "jvm_gc_live_data_size_bytes 7.9E8|jvm_gc_max_data_size_bytes 1.0E9"
-COPY = "copy-0a1b2c.g:x:2"
 APPLIED = "aether-infra.desired\t{0};r|aether-infra.applied\t{1}|end|"
 EMPTY_DISKS = "aether-infra.node.a\t0 ok 9|aether-infra.node.b\t0 ok 9|"
 FOLLOWING = {"quorum": 2, "needs_applied": "yes"}
@@ -66,25 +65,13 @@ EXAMPLES = [
     Example("lifecycle-time", LIFECYCLES, "0", {"node": "c"}),
     Example(
         "artifacts assess-instances",
-        f"slices\t0\tg:x:1|run g:x:1 3 3 3 3 ACTIVE|run {COPY} 1 3 3 3 LOADING",
-        "yes yes 1 no no",
-    ),
-    Example(
-        "artifacts assess-instances",
-        f"slices\t0\t{COPY}|run g:x:2 1 3 3 3 LOADING|run {COPY} 3 3 3 3 ACTIVE",
+        "slices\t0\tg:x:1|other g:x:1 3 3 ACTIVE|run g:x:2 1 3 3 3 LOADING",
         "yes no 1 no no g:x:2",
     ),
     Example(
         "artifacts assess-instances",
-        f"run g:x:2 1 3 3 3 LOADING|run {COPY} 3 3 3 3 ACTIVE",
+        "other g:x:1 3 3 ACTIVE|run g:x:2 1 3 3 3 LOADING",
         "no no 0 no no g:x:2",
-    ),
-    Example(
-        "copy-facts",
-        "current g:a:2 g:x:2 3 0 new|previous g:a:1 g:x:1 3 0 old|aether-infra.copy.g:a\tg:x:2 new;same"
-        "|aether-infra.copy.g:a\tg:x:2 rebuilt;other|aether-infra.copy.g:a\tg:x:1 old;older|infra.aether:c:1 5",
-        "same-code same|planned infra.aether:c:1 4",
-        {"time": 9},
     ),
     Example("agree-on-record", APPLIED.format(9, 9) + APPLIED.format(2, 2) * 2, "2;r", FOLLOWING),
     Example("agree-on-record", APPLIED.format(2, 2) + "end|end", "", FOLLOWING),
@@ -99,12 +86,6 @@ EXAMPLES = [
         "|current ../g:a:1 g:x:1 3 0 s",
         "g:a g:a:1 g:x:1 1 s|g:a g:a:1 g:lib:1 - s",
     ),
-    Example(
-        "match-copy",
-        "a x 0 new|a lib - l|x new;c2 cx 0 s",
-        "c2 cx 0 s|a lib - l",
-    ),
-    Example("match-copy", "a x 0 new|a lib - l|x old;c1 cx 0 s", ""),
     Example(
         "own-slices",
         slice_rows(0, "g:x:1", "1", "LOADING") + "|" + slice_rows(1, "g:y:1", "1"),
@@ -183,7 +164,7 @@ EXAMPLES = [
         "|".join(
             [slice_rows(0, "g:x:2", "2", "ACTIVE", "LOADING", "UNLOADING"), slice_rows(1, "g:x:1", "2")]
         ),
-        "run g:x:2 1 2 3 3 LOADING",
+        "other g:x:1 0 0 NONE|run g:x:2 1 2 3 3 LOADING",
         {"node": "b", "minimums": "yes"},
     ),
     Example(

@@ -36,7 +36,7 @@ FAKES = r"""
         esac | tr -d '"' | sed "s/^/$((clock - 1000)) /" >>writes
     }
     rounds() { for clock; do clock=$((1000 + clock)); keep_applications a "${connected:-a b c}"; done; }
-    clock=1000
+    clock=1000 REPAIRS=on
 """
 SCRAPE = "mkdir /tmp/health; probe_storage; wait; publish_metrics; cat /tmp/health/metrics.txt"
 APP = "1;current g:app:1 g:app:1 0 0 - g:app:1;current g:app:1 g:web:2 3 0 - g:web:2"
@@ -59,7 +59,7 @@ class Leader:
         """Set our keys, and the state of each slice's instances by blueprint."""
         self.dialect, routes = dialect, dialect.routes
         generation = keys.get("desired", APP).partition(";")[0]
-        reports = {f"node.{id_}": f"{generation} ok 40" for id_ in "abc"}
+        reports = {f"node.{id_}": f"{generation} ok 0" for id_ in "abc"}
         keys = {"desired": APP, "applied": generation, "epoch": "1", **reports, **keys}
         self.respond(routes.config_overrides, {f"aether-infra.{key}": value for key, value in keys.items()})
         self.respond(routes.blueprints, {"blueprints": [{"id": id_} for id_ in blueprints]})
@@ -163,7 +163,7 @@ def test_a_node_publishes_the_epoch_before_its_first_report(leader):
     assert leader.run("printenv AETHER_INFRA_KEEPER; rounds 0")[:3] == [
         "true",
         "0 POST {key:aether-infra.epoch,value:1000}",
-        "0 POST {key:aether-infra.node.a,value:1 ok 40}",
+        "0 POST {key:aether-infra.node.a,value:1 ok 0}",
     ]
 
 
@@ -178,9 +178,25 @@ def test_an_election_does_not_count_towards_the_expiry_of_a_lock(leader):
 
 
 @pytest.mark.parametrize(("keys", "seconds"), [({}, "10"), ({"lock.x": "hold 5 10"}, "2")])
-def test_a_lock_ends_the_leaders_pause(leader, keys, seconds):
+def test_a_lock_ends_the_pause_of_every_core_node(leader, keys, seconds):
     leader.see(keys, {})
-    assert leader.run("last_leader=a; await_next_round; echo $((clock - 1000))") == [seconds]
+    assert leader.run("last_leader=b; await_next_round; echo $((clock - 1000))") == [seconds]
+
+
+@pytest.mark.parametrize(
+    ("record", "keys", "polls"),
+    [
+        ("1;a", "", 8),
+        ("1;a", '"$KEY_DESIRED":"1;a"', 8),
+        ("1;a", '"$KEY_DESIRED":"2;b"', 1),
+        ("", '"$KEY_DESIRED":"1"', 1),
+    ],
+)
+def test_a_new_record_ends_the_pause_during_a_deployment(leader, record, keys, polls):
+    response = keys.replace('"', '\\"')
+    commands = f"""touch /tmp/connected; locks=held record='{record}'
+        get() {{ echo "{{{response}}}"; }}; pause() {{ echo "$1"; }}; await_next_round"""
+    assert leader.run(commands) == ["0.25"] * polls
 
 
 def test_a_stalled_application_is_reported_and_does_not_block_another(leader):

@@ -113,10 +113,10 @@ def test_the_readers_of_aether_find_every_file(tmp_path):
     files = {
         "Read.java": source.encode(),
         "a.jar": jar,
-        "b.jar": rename_slice(jar, "copy-abcdef", [artifact]),
+        "b.jar": rename_slice(jar, "-build", {}),
     }
     for name, content in files.items():
         (tmp_path / name).write_bytes(content)
     output = subprocess.check_output(["java", "-Xlog:disable", *files], cwd=tmp_path, text=True, timeout=120)
     count = str(len(read_files(jar)))
-    assert output.split() == [artifact, count, f"copy-abcdef.{artifact}", count]
+    assert output.split() == [artifact, count, f"{artifact}-build", count]

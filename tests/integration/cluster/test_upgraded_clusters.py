@@ -52,5 +52,11 @@ def test_forwarding_workers_become_standalone_without_a_failed_write_or_request(
     )
 
 
+@pytest.mark.weekly
+def test_an_upgrade_ends_a_temporary_copy_and_keeps_the_rollback_target(scenario, new, tmp_path):
+    copy = Stress("leave_copy", str(tmp_path / "constructs"))
+    scenario(Step.LOAD, copy, Roll(to=new), Stress("roll_back_after_upgrade"), Step.COUNT)
+
+
 def test_a_quorum_that_is_lost_before_the_workers_are_replaced_returns_with_its_state(scenario, new):
     scenario(*WORKERS, Roll(to=new), Outage(seconds=60))

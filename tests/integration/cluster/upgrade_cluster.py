@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 from local_cluster import API, FOREVER, Cluster, Node, log, main, read_definitions
-from probe_slice import DEMO, DEMO_JAR, change_version
+from probe_slice import DEMO, DEMO_JAR, change_version, pad_jar
 from real_cluster import CLI, try_cli
 from standalone_cluster import StandaloneCluster
 
@@ -36,6 +36,28 @@ class UpgradeCluster(StandaloneCluster):
             self.nodes[0], "app", "deploy", *files, "--timeout", "300", program=program
         ).check_returncode()
         self.application_path = "/hello/you"
+
+    def leave_copy(self, source: str) -> None:
+        """Release another build with the CLI in a directory, which then leaves its temporary copy to the nodes."""
+        logs = self.options.logs
+        files = change_version(pad_jar(DEMO / DEMO_JAR, logs / DEMO_JAR, 100), "1.1.0")
+        refused = try_cli(self.nodes[0], "app", "deploy", *files)
+        assert (refused.returncode, "--stop-first" in refused.stderr) == (1, True)
+        program = ["env", f"PYTHONPATH={source}", sys.executable, *CLI]
+        done = try_cli(self.nodes[0], "app", "deploy", *files, "--timeout", "300", program=program)
+        assert (done.returncode, "The copy stays" in done.stderr) == (0, True)
+
+    def roll_back_after_upgrade(self) -> None:
+        """The copy must end, and the build that the earlier CLI has overwritten must return without a stop."""
+
+        def runs_one_slice(node: Node) -> bool:
+            return len((node.get(f"{API}/node/slices")[1] or {}).get("slices", ())) == 1
+
+        self.wait_for("the copy has stopped", lambda: all(map(runs_one_slice, self.nodes)))
+        done = try_cli(self.nodes[0], "app", "rollback", "demo", "--timeout", "300")
+        assert (done.returncode, "stops first" in done.stderr) == (0, False)
+        self.wait_for("one build runs", lambda: all(map(runs_one_slice, self.nodes)))
+        self.wait_for("status is healthy", lambda: try_cli(self.nodes[0], "status").returncode == 0)
 
     def upgrade_with_faults(self, stack: str) -> None:
         """Update the first node, whose bundle is damaged, then denied, and finally intact."""

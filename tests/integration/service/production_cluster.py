@@ -22,6 +22,7 @@ from stacks import NodeDefinition
 from standalone_cluster import StandaloneCluster
 
 from aether_infra.applications.jars import Blueprint
+from aether_infra.cluster.protocol import BUILD_MARK, strip_builds
 
 COLLISION = "BatchId collision"
 REJECTION = "password authentication failed"
@@ -85,25 +86,27 @@ class ProductionCluster(DatabaseSteps, StandaloneCluster):
             for node in self.nodes + self.workers:
                 expect(self.send(*self.visit, node=node), HTTPStatus.OK, f'"{version}"')
 
-    def leave_copy(self) -> None:
-        """Release changed code under the running version. The CLI then leaves its temporary copy to the nodes."""
-        expect(self.run_app("deploy", *self.build(f"1.0.{self.releases}", "-changed")), 0, "The copy stays")
+    def release_again(self) -> None:
+        """Release changed code under the running version number."""
+        code, output = self.run_app("deploy", *self.build(f"1.0.{self.releases}", "-changed"))
+        assert (code, "stops first" in output, BUILD_MARK in output) == (0, False, False), output
 
     def expect_no_collision(self) -> None:
         assert COLLISION not in self.read_logs()
 
-    def expect_no_copy(self) -> None:
+    def expect_one_version(self) -> None:
         """Only the last release may remain, and `status` must be healthy."""
         artifact = f"com.example:demo-hello:1.0.{self.releases}"
 
         def runs_only_release(node: Node) -> bool:
-            if node.get(f"{API}/node/slices")[1] != {"slices": [artifact]}:
+            loaded = (node.get(f"{API}/node/slices")[1] or {}).get("slices", [])
+            if list(map(strip_builds, loaded)) != [artifact]:
                 return False
             # Consensus can leave an entry of a stopped instance on a follower. Only the leader acts on its entries.
             listed = (node.get(f"{API}/slices")[1] or {}).get("slices", ())
-            return node.leader() != node.id or [each["artifact"] for each in listed] == [artifact]
+            return node.leader() != node.id or [each["artifact"] for each in listed] == loaded
 
-        self.wait_for("no copy is left", lambda: all(map(runs_only_release, self.nodes + self.workers)))
+        self.wait_for("no other version is left", lambda: all(map(runs_only_release, self.nodes + self.workers)))
         self.wait_for("status is healthy", lambda: self.read_status()[0] == 0)
 
     def read_status(self) -> tuple[int, str]:
@@ -146,7 +149,7 @@ class ProductionCluster(DatabaseSteps, StandaloneCluster):
         node.may_restart = False
         assert processes == list(map(Node.java, others)), "another node has restarted"
         log(f"decisions of the slice autoscaler: {self.read_logs().count(SCALING) - decisions}")
-        self.expect_no_copy()
+        self.expect_one_version()
 
     def is_blamed(self, node: Node, cause: str) -> bool:
         time.sleep(5)

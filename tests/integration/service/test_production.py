@@ -43,7 +43,7 @@ def test_the_guides_slice_migrates_and_serves(subtests, tmp_path):
 
 def test_each_guarantee_about_one_failing_node_once(scenario):
     afterwards = [Stress("start_without_database"), Stress("expect_no_collision")]
-    steps = [RELEASE, Stress("leave_copy"), Roll(), Stress("expect_no_copy"), WARM_UP, WRONG_PASSWORD]
+    steps = [RELEASE, Stress("release_again"), Roll(), Stress("expect_one_version"), WARM_UP, WRONG_PASSWORD]
     scenario(*steps, afterwards=afterwards)
 
 
@@ -56,5 +56,5 @@ def test_a_wrong_password_stops_an_update_at_the_first_node(scenario, repairs, t
 
 @pytest.mark.parametrize("core_nodes", [3, 5])
 def test_ten_releases_log_no_collision(scenario, core_nodes):
-    steps = [Stress("release_next", "10"), Stress("expect_no_collision"), Stress("expect_no_copy")]
+    steps = [Stress("release_next", "10"), Stress("expect_no_collision"), Stress("expect_one_version")]
     scenario(*steps, core_nodes=core_nodes)
