@@ -26,6 +26,13 @@ skip-check:
   - CKV_AWS_272 # its code is part of the synthesized stack that you review
   - CKV2_AWS_57 # nodes read keys only at startup, so rotate them with `aether-infra key rotate`
 
+  # AWS RDS
+  - CKV_AWS_118 # enhanced monitoring needs an IAM role, and is billed; CloudWatch has the instance's basic metrics
+  - CKV_AWS_129 # RDS keeps the server's log itself, and an exported log group would outlive the cluster
+  - CKV_AWS_161 # Aether's drivers cannot renew the tokens of IAM authentication
+  - CKV_AWS_353 # Performance Insights records the statements, which can contain your users' data
+  - CKV2_AWS_30 # so does query logging
+
   # AWS EKS
   - CKV_AWS_39 # the example enables the public endpoint for authorized_cidrs only
   - CKV2_AWS_15 # a lost quorum fails every health check, and replacing instances would not restore it

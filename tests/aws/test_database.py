@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import json
+import re
 import tomllib
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import pytest
 from cdktf import App, TerraformStack, Testing
 from cdktf_cdktf_provider_aws.provider import AwsProvider
 from cryptography import x509
+from stack_json import render_app
 from synthesis import synthesized_stacks
 
 from aether_infra import aws
@@ -195,6 +198,21 @@ def test_the_construct_uses_its_provider_for_the_certificate_and_the_password() 
     assert cluster.cluster.settings["database"]["ca_certificates"] == read_root_certificates()["eu-west-1"]
     [read] = json.loads(Testing.synth(stack))["ephemeral"]["aws_secretsmanager_secret_version"].values()
     assert read["provider"] == "aws.europe"
+
+
+@pytest.mark.further
+def test_terraform_selects_the_certificate_of_an_unknown_region_for_another_stack(tmp_path: Path) -> None:
+    app = App(outdir=str(tmp_path))
+    data, nodes = (TerraformStack(app, name) for name in ("data", "nodes"))
+    for stack in (data, nodes):
+        AwsProvider(stack, "aws")
+    database = aws.Database(data, "database", name="shop", network=aws.Network(data, "network"))
+    aws.FargateCluster(nodes, "shop", image=DEFAULT_IMAGE, database=database)
+    stacks = render_app(app)
+    assert any(set(each) == set(REGIONS) for each in stacks["data"]["locals"].values())
+    task = json.dumps(stacks["nodes"]["resource"]["aws_ecs_task_definition"])
+    assert re.search(r"ca_certificates = [^$]{,20}\$\{data\.terraform_remote_state\S+root-certificate", task)
+    assert "ephemeral" not in stacks["nodes"]
 
 
 def test_the_construct_lists_every_problem() -> None:

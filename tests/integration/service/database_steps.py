@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 
 from local_cluster import OPERATOR_KEY, Node, log
+from local_database import HOST
 from probe_slice import DEMO_JAR, SLICES, compile_demo, write_jar
 from real_cluster import url_of
 from service_cluster import ServiceCluster, expect
@@ -154,8 +156,8 @@ class DatabaseSteps(ServiceCluster):
         node.may_restart = True
         self.database.stop()
         self.kill_containers({node: 1})
-        failure = "Failed to initialize pool: Connection to"
-        self.wait_for("the slice fails", lambda: failure in node.log.read_text("utf-8", "replace"))
+        failure = re.compile(f"(?:Failed to initialize pool: Connection|cannot connect) to {HOST}")
+        self.wait_for("the slice fails", lambda: bool(failure.search(node.log.read_text("utf-8", "replace"))))
         time.sleep(OBSERVATION_SECONDS)
         self.database.start(self.database.active)
         returned_at = time.monotonic()

@@ -127,6 +127,7 @@ class Database(Component):
             username=USER,
             engine="postgres",
             engine_version=str(version),
+            auto_minor_version_upgrade=True,
             allow_major_version_upgrade=True,
             apply_immediately=True,
             instance_class=instance_class,
@@ -204,7 +205,9 @@ class Database(Component):
         # Terraform inserts the value into a TOML string, in which a line break must be escaped.
         escaped = {name: json.dumps(text)[1:-1] for name, text in roots.items()}
         table = TerraformLocal(self, "root-certificates", escaped)
-        return to_token(f"local.{table.friendly_unique_id}[{to_expression(region(self))}]")
+        selected = to_token(f"local.{table.friendly_unique_id}[{to_expression(region(self))}]")
+        # Unlike the expression, a reference to this value also works in another stack.
+        return TerraformLocal(self, "root-certificate", selected).as_string
 
 
 def _instance_lifecycle(name: str) -> TerraformResourceLifecycle:
