@@ -4,6 +4,11 @@ from __future__ import annotations
 
 import re
 import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+
+_reword: ContextVar[Callable[[str], str]] = ContextVar("reword", default=str)
 
 
 def printable(text: str) -> str:
@@ -13,5 +18,15 @@ def printable(text: str) -> str:
 
 def report(text: str) -> None:
     """Print progress or a warning on standard error."""
-    sys.stderr.write(f"{printable(text)}\n")
+    sys.stderr.write(f"{printable(_reword.get()(text))}\n")
     sys.stderr.flush()
+
+
+@contextmanager
+def reword_reports(reword: Callable[[str], str]) -> Iterator[None]:
+    """Pass everything that this thread reports within the block through a function."""
+    token = _reword.set(reword)
+    try:
+        yield
+    finally:
+        _reword.reset(token)

@@ -12,7 +12,7 @@ from demo_builds import JAR, build_demo, write_target
 
 from aether_infra.dev import builds as module
 from aether_infra.dev.builds import PATIENT_SECONDS, QUIET_SECONDS, Builds
-from aether_infra.errors import ConfigError, UsageError
+from aether_infra.errors import ConfigError
 
 NEW = build_demo("Howdy")
 
@@ -113,6 +113,6 @@ def test_the_files_of_an_earlier_build_need_a_clean_one(leftover, target, monkey
     assert builds.poll()[1][0].content == NEW
 
 
-def test_an_empty_directory_needs_a_build(tmp_path):
-    with pytest.raises(UsageError, match="run mvn package"):
-        Builds([tmp_path]).read_first()
+def test_an_empty_directory_needs_a_build(target, tmp_path):
+    with pytest.raises(ConfigError, match="run mvn package"):
+        Builds([target, tmp_path]).read_first()

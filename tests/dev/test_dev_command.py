@@ -23,6 +23,7 @@ from servers import reserve_port
 
 from aether_infra.applications import session, strategies
 from aether_infra.applications.desired import SharedState
+from aether_infra.applications.jars import Blueprint
 from aether_infra.applications.node_jvms import read_jvms
 from aether_infra.applications.packing import pack_jar
 from aether_infra.cli import dev
@@ -136,7 +137,9 @@ def test_without_arguments_it_serves_the_demo_and_reports_the_repairs(computer, 
     jvms = read_jvms(computer.api, SharedState.read(computer.api), read_membership(computer.api))
     assert (jvms.have_repairs, jvms.unconfirmed, jvms.smallest_heap_mib) == (True, [], 1536)
     printed = capsys.readouterr()
-    assert printed.out.endswith(f'curl -H "X-API-Key: key" http://127.0.0.1:{computer.port}/hello/name\n')
+    assert printed.out.endswith(
+        f'curl -H "X-API-Key: key" http://127.0.0.1:{computer.port}/hello/name\nReady\n'
+    )
     assert "a line of the log \\x1b[2J" in printed.err
     assert not re.search("supervisor|core nodes|warning", printed.err)
 
@@ -159,8 +162,116 @@ def test_the_node_gets_nothing_of_a_real_cluster(computer, capsys, monkeypatch):
 
 
 def test_the_keys_are_random():
-    generated = [keys.LocalKeys.generate(["admin"]) for _ in range(2)]
+    generated = [keys.LocalKeys.choose(None, None, ["admin"]) for _ in range(2)]
     assert len({key for each in generated for key in (each.admin, each.client, each.by_role["admin"])}) == 6
+
+
+def test_variables_and_chosen_keys_reach_only_the_environment_of_the_node(computer, capsys, monkeypatch):
+    Path(".env").write_text("FROM_FILE=private-1", "utf-8")
+    monkeypatch.setenv("OWN", "private-2")
+    monkeypatch.setenv("AETHER_DEV_CLIENT_KEY", "private-3")
+    computer.fake.keys["private-4"] = "ADMIN"
+    assert computer.run("--env-file=.env", "-e", "OWN", "--admin-key=private-4", "--role=boss=private-5") == 0
+    settings, environment, arguments = computer.started["input"]
+    assert (environment["FROM_FILE"], environment["OWN"]) == ("private-1", "private-2")
+    assert environment["AETHER_API_KEYS"] == (
+        "private-4:operator:service:ADMIN;private-3:client:service:VIEWER;private-5:boss:boss:VIEWER"
+    )
+    assert not re.search("private|jdwp|AETHER_DEV", str([settings, arguments, capsys.readouterr()]))
+
+
+def test_the_port_of_a_debugger_is_on_loopback(computer):
+    port = reserve_port()
+    assert computer.run(f"--debug-port={port}") == 0
+    (agent,) = (each for each in computer.started["input"][2] if "jdwp" in each)
+    assert agent.endswith(f",address=127.0.0.1:{port}")
+
+
+def test_one_error_lists_every_problem(computer, capsys):
+    Path("empty").mkdir()
+    Path("aether.toml").write_text('app-http.port = "x"', "utf-8")
+    options = ["--env-file=absent", "--env=1=private", "--database=private", f"--debug-port={computer.port}"]
+    own_keys = [
+        "--admin-key=private",
+        "--client-key=private",
+        "--role=a=private:x",
+        "--role=PRIVATE",
+        "--role=a",
+    ]
+    assert computer.run("empty", *options, *own_keys) == 2
+    error = capsys.readouterr().err
+    assert error.count("error: ") == 1
+    assert re.findall(r"(\S+): (\d) problem", error) == [
+        *((source, "1") for source in ("application", "absent", "--env", "--database")),
+        ("keys", "4"),
+        ("aether.toml", "1"),
+        ("ports", "1"),
+    ]
+    assert "private" not in error.lower()
+
+
+@pytest.mark.parametrize(
+    "text", ["[cloud.aws.database]", "[cloud.aws.database]\n[database.pool_config]\nmax_connections = 5"]
+)
+def test_it_says_how_to_replace_the_database_and_the_variables_of_a_cluster(text, computer, capsys):
+    Path("aether.toml").write_text(f'cloud.secrets.TOKEN = "arn:live"\n{text}', "utf-8")
+    assert computer.run() == 0
+    assert "database" not in computer.started["input"][0]
+    notes = capsys.readouterr().err
+    assert "variables TOKEN. Use --env" in notes
+    option, url = re.findall("For a local one, add (.*) (.*)", notes)[0]
+    (computer.fake.home / "ready").rmdir()
+    assert computer.run(option, url, "--env=TOKEN=own") == 0
+    assert "localhost:5432/DATABASE" in computer.started["input"][0]
+    assert not re.search("local one|TOKEN", capsys.readouterr().err)
+
+
+@pytest.mark.parametrize(("directory", "name"), [("schema", ""), ("schema/audit", "audit=")])
+def test_migrations_need_a_local_database(directory, name, computer, capsys):
+    target = write_target(computer.directory / "target")
+    blueprint = Blueprint("com.example:demo:1.0.0", {}, {f"{directory}/V1__a.sql": b"SELECT 1"})
+    (target / "blueprint.toml").unlink()
+    (target / "blueprint.jar").write_bytes(blueprint.with_slices({"com.example:demo-hello:1.0.0": 1}).jar)
+    assert computer.run("target", "--database=other=postgresql://me@localhost/other") == 2
+    assert f"restart dev with --database {name}postgresql://" in capsys.readouterr().err
+    assert not computer.fake.jars
+
+
+def write_other(directory, word="Other", *, slice_name=b"demo-other"):
+    """A second application, without routes."""
+    with zipfile.ZipFile(io.BytesIO(build_demo(word, {b"demo-hello:": slice_name + b":"}))) as jar:
+        files = {name: jar.read(name) for name in jar.namelist() if not name.endswith("Hello.manifest")}
+    blueprint = write_target(directory, pack_jar(files)) / "blueprint.toml"
+    blueprint.write_bytes(
+        blueprint.read_bytes().replace(b":demo:", b":other:").replace(b"demo-hello", slice_name)
+    )
+
+
+@pytest.mark.parametrize("pattern", ["*/target", "*/target/*"])
+def test_several_applications_run_and_reload_separately(pattern, computer, capsys):
+    for name in ("demo", "other"):
+        Path(name).mkdir()
+    write_target(Path("demo/target"))
+    write_other(Path("other/target"))
+    paths = sorted(map(str, Path().glob(pattern)))
+    assert computer.run(*paths, steps=[lambda: write_other(Path("other/target"), "Again")]) == 0
+    printed = capsys.readouterr()
+    assert re.findall(r"(\w+) runs|^(Ready)", printed.out, re.MULTILINE) == [
+        ("demo", ""),
+        ("other", ""),
+        ("", "Ready"),
+        ("other", ""),
+    ]
+    assert len(computer.fake.blueprints) == 2
+
+
+def test_two_applications_cannot_share_a_slice(computer, capsys):
+    write_target(Path("demo"))
+    write_other(Path("other"), slice_name=b"demo-hello")
+    assert computer.run("demo", "other") == 2
+    error = capsys.readouterr().err
+    assert "other/blueprint.toml: needs com.example:demo-hello, like demo/blueprint.toml" in error
+    assert not re.search("mvn clean|Starting", error)
 
 
 def test_only_a_working_build_replaces_the_running_one(computer, capsys):
@@ -177,7 +288,7 @@ def test_only_a_working_build_replaces_the_running_one(computer, capsys):
     ]
     assert computer.run("target", steps=map(build, [*jars, build_demo("Fixed")])) == 0
     assert [*greetings, computer.greet()] == ["Hello, you!", *["Howdy, you!"] * 3, "Fixed, you!"]
-    assert list(computer.fake.blueprints) == ["com.example:demo:1.0.0"], "no supervisor would stop a copy"
+    assert len(computer.fake.blueprints) == 1, "no supervisor would stop another build"
     assert capsys.readouterr().err.count("The previous build still serves") == 2
 
 
@@ -193,26 +304,20 @@ def test_it_does_not_claim_that_a_lost_version_still_serves(computer, capsys):
 
 
 @pytest.mark.parametrize("is_rejected", [False, True])
-def test_a_copy_that_has_not_stopped_ends_the_command(is_rejected, computer, capsys, monkeypatch):
-    def reject(*_, **__):
-        raise CommandError("the copy is too slow")
-
-    def stop_all_but_copies(rollout, version):
-        if "copy-" in version.id:
-            raise CommandError("timed out")
-        stop(rollout, version)
+def test_a_build_that_has_not_stopped_ends_the_command(is_rejected, computer, capsys, monkeypatch):
+    def reject(*_):
+        raise CommandError("the build is too slow")
 
     def build():
-        monkeypatch.setattr(strategies.SliceRollout, "stop", stop_all_but_copies)
+        monkeypatch.setattr(strategies.SliceRollout, "remove_others", lambda *_: set())
         if is_rejected:
-            monkeypatch.setattr(strategies.ServingCopy, "_wait_until_served", reject)
+            monkeypatch.setattr(strategies.SliceRollout, "check_capacity", reject)
         write_target(target, build_demo("Howdy", padding=b"1"))
 
-    stop = strategies.SliceRollout.stop
     target = write_target(computer.directory / "target")
     assert computer.run("target", steps=[build]) == 1
     printed = capsys.readouterr()
-    assert "a temporary copy has not stopped" in printed.err
+    assert "another build has not stopped" in printed.err
     assert ("too slow" in printed.err) == is_rejected
     assert "still serves" not in printed.err
     assert printed.out.count("demo runs") == 1
@@ -292,14 +397,14 @@ def test_an_application_without_a_get_route_has_an_example(method, path, options
     write_target(computer.directory / "target", build)
     assert computer.run("target") == 0
     url = f"http://127.0.0.1:{computer.port}{path.format(name='name')}"
-    assert capsys.readouterr().out.endswith(f'curl -X {method} {options}-H "X-API-Key: key" {url}\n')
+    assert capsys.readouterr().out.endswith(f'curl -X {method} {options}-H "X-API-Key: key" {url}\nReady\n')
 
 
 def test_a_handwritten_router_has_a_template(computer, capsys):
     write_target(computer.directory / "target", describe_demo(b"route.0.", b"other.0."))
     assert computer.run("target") == 0
     url = f"http://127.0.0.1:{computer.port}/PATH"
-    assert capsys.readouterr().out.endswith(f'curl -X METHOD -H "X-API-Key: key" {url}\n')
+    assert capsys.readouterr().out.endswith(f'curl -X METHOD -H "X-API-Key: key" {url}\nReady\n')
 
 
 def test_the_end_of_the_node_ends_the_command(computer, capsys):

@@ -11,9 +11,9 @@ from aether_infra.errors import ConfigError
 
 @pytest.fixture
 def read(tmp_path):
-    def read(text, encoding="utf-8"):
+    def read(text, encoding="utf-8", **given):
         (tmp_path / "aether.toml").write_text(text, encoding)
-        return read_settings(tmp_path / "aether.toml")
+        return read_settings(tmp_path / "aether.toml", given)
 
     return read
 
@@ -22,7 +22,7 @@ def read(tmp_path):
     "path", sorted(ROOT.glob("apps/examples/*-production.toml")), ids=lambda path: path.stem
 )
 def test_nothing_of_a_production_cluster_passes(path):
-    settings = read_settings(path)
+    settings = read_settings(path, {})
     assert settings.tables.keys() <= {*TABLES}
     assert {"cluster", "cloud.image"} <= {*settings.ignored}
 
@@ -93,8 +93,10 @@ def test_a_syntax_error_is_not_corrected_in_silence(read):
 def test_a_secret_is_taken_neither_from_the_cloud_nor_from_the_environment(read, monkeypatch):
     monkeypatch.setenv("ISSUER", "production")
     text = 'app-http.issuer = "${env:ISSUER}"\ncloud.secrets.ISSUER = "kubernetes:a/b"\n'
-    with pytest.raises(ConfigError, match=r"dev reads no secrets: use a variable of \[cloud.environment]"):
+    with pytest.raises(ConfigError, match="dev reads no secrets: pass the variable with --env"):
         read(text)
+    assert read(text, ISSUER="own").tables["app-http"] == {"issuer": "own"}
+    assert read(text.replace("secrets", "environment"), ISSUER="own").tables["app-http"] == {"issuer": "own"}
     assert read(text.replace("secrets", "environment")).tables["app-http"] == {"issuer": "kubernetes:a/b"}
 
 
@@ -106,3 +108,10 @@ def test_the_value_of_a_variable_follows_the_same_rules(read):
     with pytest.raises(ConfigError, match="jwks_url: must start with https://"):
         read(text)
     assert read(text.replace("http://", "https://")).uses_tokens
+
+
+@pytest.mark.parametrize("key", ["app-http.security_mode", "app-http.port"])
+def test_no_message_quotes_a_given_variable(key, read):
+    with pytest.raises(ConfigError, match=key) as error:
+        read(f'{key} = "${{env:VALUE}}"', VALUE="private")
+    assert "private" not in str(error.value)

@@ -1,48 +1,47 @@
-"""`aether-infra dev`: run an application on one local node, and deploy each new build."""
+"""`aether-infra dev`: run applications on one local node, and deploy each new build."""
 
 from __future__ import annotations
 
 import os
-import re
 import shlex
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import click
+from attrs import frozen
 
 from aether_infra.applications.bug_checks import ALLOW_DEFECTS
 from aether_infra.applications.jars import base_of
 from aether_infra.applications.transaction import START_SECONDS
 from aether_infra.cli.bundled import DEMO, DEMO_APPLICATION
-from aether_infra.cli.dev_output import print_keys, print_release
+from aether_infra.cli.dev_output import print_access, print_release
 from aether_infra.cli.options import FILE
+from aether_infra.cli.terminal import echo
 from aether_infra.cluster.releases import DEFAULT_VERSION
-from aether_infra.dev import databases
-from aether_infra.dev.builds import Builds
+from aether_infra.dev import databases, keys, variables
+from aether_infra.dev.advice import LOCAL_URL
+from aether_infra.dev.applications import check_separate, group_paths
+from aether_infra.dev.builds import Build, Builds
 from aether_infra.dev.deployer import Deployer
 from aether_infra.dev.downloads import find_jdbc_driver, find_node_jar
 from aether_infra.dev.jdk import find_java
-from aether_infra.dev.keys import LocalKeys
 from aether_infra.dev.launch import Launch, list_ignored_variables
-from aether_infra.dev.node import choose_ports, run_node
+from aether_infra.dev.node import check_ports, choose_ports, run_node
 from aether_infra.dev.settings import LocalSettings, read_settings
-from aether_infra.errors import UsageError
+from aether_infra.errors import ConfigError, UsageError
 from aether_infra.progress import report
 from aether_infra.provisioning.project import find_parent_config
 from aether_infra.remote.executables import handle_signals
-from aether_infra.synth import DEFAULT_CONFIG, find_configs
+from aether_infra.synth import DEFAULT_CONFIG, FleetError, find_configs
 
 POLL_SECONDS: Final = 0.2
 STOP_SIGNALS: Final = ("SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT")
-
-
-def _check_roles(_context: click.Context, _parameter: click.Parameter, roles: Sequence[str]) -> Sequence[str]:
-    if not all(re.fullmatch(r"[a-z0-9_.-]+", role) for role in roles):
-        raise click.BadParameter("a role must consist of lower-case letters, digits, _, . and -")
-    return roles
+PORT: Final = click.IntRange(1, 65535)
+READY: Final = "Ready"
+"""The line on standard output for which a test waits."""
 
 
 @click.command("dev")
@@ -56,8 +55,8 @@ def _check_roles(_context: click.Context, _parameter: click.Parameter, roles: Se
 )
 @click.option(
     "--port",
-    type=click.IntRange(1, 65535),
-    help="Port of the application. Default: app-http.port, or else 8070.",
+    type=PORT,
+    help="Port of the applications. Default: app-http.port, or else 8070.",
 )
 @click.option(
     databases.OPTION,
@@ -68,12 +67,40 @@ def _check_roles(_context: click.Context, _parameter: click.Parameter, roles: Se
     f"Default password: ${databases.PASSWORD_VARIABLE}.",
 )
 @click.option(
-    "--role",
-    "roles",
-    metavar="NAME",
+    "-e",
+    variables.OPTION,
+    "assignments",
+    metavar="NAME[=VALUE]",
     multiple=True,
-    callback=_check_roles,
-    help="Also generate a key with this role, for the routes that require it. Repeatable.",
+    help="Set a variable for the applications. Default value: that in your environment. Repeatable.",
+)
+@click.option(
+    variables.FILE_OPTION,
+    "variable_files",
+    type=FILE,
+    metavar="FILE",
+    multiple=True,
+    help="Set the variables of a .env file. Repeatable.",
+)
+@click.option("--debug-port", type=PORT, help="Let a Java debugger attach to this port on loopback.")
+@click.option(
+    keys.CLIENT_OPTION,
+    metavar="KEY",
+    envvar=keys.CLIENT_VARIABLE,
+    help=f"API key for the applications. Default: ${keys.CLIENT_VARIABLE}, or else a random one.",
+)
+@click.option(
+    keys.ADMIN_OPTION,
+    metavar="KEY",
+    envvar=keys.ADMIN_VARIABLE,
+    help=f"Key for the management API. Default: ${keys.ADMIN_VARIABLE}, or else a random one.",
+)
+@click.option(
+    keys.ROLE_OPTION,
+    "roles",
+    metavar="NAME[=KEY]",
+    multiple=True,
+    help="Add a key with this role, for the routes that require it. Default key: a random one. Repeatable.",
 )
 @click.option(
     "--start-timeout",
@@ -88,65 +115,121 @@ def _check_roles(_context: click.Context, _parameter: click.Parameter, roles: Se
     is_flag=True,
     help="Only warn of new defects in migrations, route parameters and missing classes.",
 )
-def command(
-    *,
-    paths: Sequence[Path],
-    config: Path | None,
-    port: int | None,
-    database_urls: Sequence[str],
-    roles: Sequence[str],
-    start_timeout: float,
-    allows_defects: bool,
-) -> None:
-    r"""Run an application on one real node on this computer, until you press Ctrl-C. It needs only JDK 25.
+def command(*, paths: Sequence[Path], start_timeout: float, allows_defects: bool, **options: Any) -> None:
+    r"""Run applications on one real node on this computer, until you press Ctrl-C. It needs only JDK 25.
 
     \b
     aether-infra dev
-    aether-infra dev target
-    aether-infra dev target/*.jar --database postgresql://me@localhost/shop
+    aether-infra dev target --env-file .env --debug-port 5005
+    aether-infra dev shop/target mail/target --database postgresql://me@localhost/shop
 
-    Pass the files of `app deploy`, or the directory that has them. Without any, the node serves the demo. Each new
-    build is deployed, and a broken one leaves the running version.
+    Pass the files of `app deploy`, or one directory for each application. Without any, the node serves the demo. Each
+    new build is deployed, and a broken one leaves the running version. Once all applications serve, the command prints
+    the line "Ready".
 
     The node listens only on loopback. It takes the public routes, CORS origins and [app-http] settings from
     aether.toml, but no database, secret or key. Its JAR is downloaded once, unless $AETHER_NODE_JAR names one.
     """
-    builds = Builds(paths or [DEMO / name for name in DEMO_APPLICATION])
-    build = builds.read_first()
+    applications = [Builds(each) for each in group_paths(paths or [DEMO / name for name in DEMO_APPLICATION])]
+    errors: list[ConfigError] = []
+    first_builds = _read_first_builds(applications, errors)
     with _stop_on_signals():
-        launch = _prepare_launch(config, port, database_urls, roles)
+        launch = _prepare_launch(_NodeOptions(**options), errors)
         report(f"Starting Aether {DEFAULT_VERSION}{'' if paths else ' with the demo'}")
         with run_node(launch) as node:
-            deployer = Deployer(node, base_of(build[0].id), start_timeout, allows_defects)
-            print_keys(node, launch.keys)
-            print_release(deployer.deploy(build), node.application_url, launch)
+            print_access(node, launch)
+            datasources = databases.list_datasources(launch.databases)
+            deployers = []
+            for build in first_builds:
+                deployer = Deployer(node, base_of(build[0].id), datasources, start_timeout, allows_defects)
+                print_release(deployer.deploy(build), node.application_url, launch)
+                deployers.append(deployer)
+            echo(READY)
             report(f"{'Waiting for the next build. ' if paths else ''}Press Ctrl-C to stop")
             while True:
                 time.sleep(POLL_SECONDS)
-                if result := deployer.deploy_next(builds):
-                    print_release(result, node.application_url, launch)
+                for deployer, builds in zip(deployers, applications, strict=True):
+                    if result := deployer.deploy_next(builds):
+                        print_release(result, node.application_url, launch)
 
 
-def _prepare_launch(
-    config: Path | None, port: int | None, database_urls: Sequence[str], roles: Sequence[str]
-) -> Launch:
-    """Check all input before anything is downloaded."""
-    database_table = databases.parse_databases(database_urls)
-    settings = _load_settings(config)
-    if variables := list_ignored_variables():
-        report(f"note: the node gets none of your environment variables, such as {', '.join(variables)}")
+@frozen(kw_only=True, repr=False)
+class _NodeOptions:
+    """The command's options that configure the node."""
+
+    config: Path | None
+    port: int | None
+    debug_port: int | None
+    database_urls: Sequence[str]
+    assignments: Sequence[str]
+    variable_files: Sequence[Path]
+    admin_key: str | None
+    client_key: str | None
+    roles: Sequence[str]
+
+
+@contextmanager
+def _collect(errors: list[ConfigError]) -> Iterator[None]:
+    try:
+        yield
+    except ConfigError as error:
+        errors.append(error)
+
+
+def _read_first_builds(applications: Sequence[Builds], errors: list[ConfigError]) -> list[Build]:
+    builds = []
+    for each in applications:
+        with _collect(errors):
+            builds.append(each.read_first())
+    with _collect(errors):
+        check_separate(builds)
+    return builds
+
+
+def _prepare_launch(options: _NodeOptions, errors: list[ConfigError]) -> Launch:
+    """Check all input before anything is downloaded. Raises a FleetError that also lists the earlier `errors`."""
+    given, variable_errors = variables.read_variables(options.variable_files, options.assignments)
+    errors += variable_errors
+    with _collect(errors):
+        database_table = databases.parse_databases(options.database_urls)
+    with _collect(errors):
+        local_keys = keys.LocalKeys.choose(options.admin_key, options.client_key, options.roles)
+    port = options.port
+    with _collect(errors):
+        settings = _load_settings(options.config, given)
+        port = port or settings.port
+    with _collect(errors):
+        check_ports({"--port": port, "--debug-port": options.debug_port})
+    if errors:
+        raise FleetError(errors)
+    _note_differences(options, settings, given)
     java = find_java()
-    ports = choose_ports(port or settings.port)
     jar = find_node_jar()
     driver = find_jdbc_driver(jar) if databases.uses_jdbc(database_table) else []
     return Launch(
         java=java,
         class_path=[jar, *driver],
-        ports=ports,
+        ports=choose_ports(port or settings.port, options.debug_port),
         settings=settings,
         databases=database_table,
-        keys=LocalKeys.generate(roles),
+        keys=local_keys,
+        variables=given,
+        debug_port=options.debug_port,
     )
+
+
+def _note_differences(options: _NodeOptions, settings: LocalSettings, given: Collection[str]) -> None:
+    """Say what the user may expect the node to have."""
+    if ignored := list_ignored_variables():
+        report(f"note: the node does not inherit your environment variables, such as {', '.join(ignored)}")
+    if missing := sorted(
+        name for name in settings.cluster_variables if variables.can_set(name) and name not in given
+    ):
+        report(f"note: the node lacks the cluster's variables {', '.join(missing)}. Use --env or --env-file")
+    if settings.has_database and not options.database_urls:
+        report(f"note: dev never uses the cluster's database. For a local one, add --database {LOCAL_URL}")
+    if settings.uses_tokens and (options.client_key or options.roles):
+        report("warning: the applications take tokens, so they reject the keys of --client-key and --role")
 
 
 def _find_config(config: Path | None) -> Path | None:
@@ -163,11 +246,11 @@ def _find_config(config: Path | None) -> Path | None:
     return first
 
 
-def _load_settings(config: Path | None) -> LocalSettings:
+def _load_settings(config: Path | None, given: Mapping[str, str]) -> LocalSettings:
     path = _find_config(config)
     if not path:
         return LocalSettings()
-    settings = read_settings(path)
+    settings = read_settings(path, given)
     ignored = f", except for {', '.join(settings.ignored)}" if settings.ignored else ""
     report(f"note: using {path}{ignored}")
     for warning in settings.warnings:

@@ -10,21 +10,23 @@ from aether_infra.applications.bug_checks import Callers, ListedRoute, format_ro
 from aether_infra.applications.release import ReleaseResult
 from aether_infra.cli.app import fill_parameters
 from aether_infra.cli.terminal import echo
-from aether_infra.dev.keys import LocalKeys
 from aether_infra.dev.launch import Launch
 from aether_infra.dev.node import LocalNode
 from aether_infra.progress import report
+from aether_infra.remote.tunnels import LOOPBACK
 
 METHODS_WITH_BODY: Final = frozenset({"PATCH", "POST", "PUT"})
 
 
-def print_keys(node: LocalNode, keys: LocalKeys) -> None:
-    """Print the address of the management API, and every key."""
+def print_access(node: LocalNode, launch: Launch) -> None:
+    """Print the addresses of the management API and for a debugger, and every generated key."""
     echo(f"Dashboard and management API: {node.api.url}/")
-    echo(f"Admin key: {keys.admin}")
-    echo(f"Client key: {keys.client}")
-    for role, key in keys.by_role.items():
-        echo(f"Key with the role {role}: {key}")
+    if launch.debug_port:
+        echo(f"A debugger can attach to {LOOPBACK}:{launch.debug_port}")
+    keys = launch.keys
+    by_role = {f"Key with the role {role}": key for role, key in keys.by_role.items()}
+    for label, key in {"Admin key": keys.admin, "Client key": keys.client, **by_role}.items():
+        echo(f"{label}: {'(your own)' if key in keys.chosen else key}")
 
 
 def print_release(result: ReleaseResult, url: str, launch: Launch) -> None:
@@ -69,6 +71,8 @@ def _format_credential(role: str, launch: Launch) -> str:
     if launch.settings.uses_tokens:
         return '-H "Authorization: Bearer $TOKEN" '
     key = launch.keys.find_key(role)
+    if key in launch.keys.chosen:
+        key = "$KEY"
     return f'-H "X-API-Key: {key}" ' if key else ""
 
 

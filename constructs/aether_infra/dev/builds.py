@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from aether_infra.applications.jars import Blueprint, Slice, read_files
-from aether_infra.dev.advice import adapt_errors
-from aether_infra.errors import ConfigError, UsageError
+from aether_infra.dev.advice import adapt_advice
+from aether_infra.errors import ConfigError, Problem
 from aether_infra.progress import report
 
 QUIET_SECONDS: Final = 1
@@ -33,10 +33,12 @@ class Builds:
         self._seen_at = time.monotonic()
 
     def read_first(self) -> Build:
-        """Read the files as they were at the start. Raises an AetherInfraError if they are not an application."""
-        if not self._seen:
-            raise UsageError(f"there is no JAR in {', '.join(map(str, self._paths))}: run mvn package first")
-        with adapt_errors():
+        """Read the files as they were at the start. Raises a ConfigError if they are not an application."""
+        directories = [path for path in self._paths if path not in self._files]
+        if empty := [path for path in directories if not any(file.parent == path for file in self._seen)]:
+            problems = [Problem(str(path), "has no JAR", "run mvn package first") for path in empty]
+            raise ConfigError(problems, "application")
+        with adapt_advice():
             return read_files([*self._seen])
 
     def poll(self) -> Build | None:
@@ -56,7 +58,7 @@ class Builds:
             report(f"Waiting for a build to write {', '.join(map(str, missing))}")
             return None
         try:
-            with adapt_errors():
+            with adapt_advice():
                 build = read_files([*snapshot])
         except (ConfigError, OSError):
             if is_patient or self._take_snapshot() != snapshot:
@@ -85,6 +87,9 @@ class Builds:
 
     def _list_files(self) -> Iterator[Path]:
         for path in self._paths:
-            yield from (
-                [path] if path in self._files else [*sorted(path.glob("*.jar")), path / "blueprint.toml"]
-            )
+            yield from [path] if path in self._files else list_files(path)
+
+
+def list_files(directory: Path) -> list[Path]:
+    """The files for which a directory stands. They may not exist."""
+    return [*sorted(directory.glob("*.jar")), directory / "blueprint.toml"]

@@ -52,6 +52,11 @@ def uses_jdbc(table: Mapping[str, Any]) -> bool:
     return any("jdbc_url" in each for each in (table, *table.values()) if isinstance(each, Mapping))
 
 
+def list_datasources(table: Mapping[str, Any]) -> set[str]:
+    """The paths of the datasources in the result of `parse_databases`, such as `database.audit`."""
+    return {f"database.{name}" if isinstance(each, Mapping) else "database" for name, each in table.items()}
+
+
 def _parse(value: str) -> tuple[str, dict[str, str]]:
     """Return the datasource's name and table. Every API key can read a URL, so the credentials are taken out of it."""
     found = _VALUE.fullmatch(value)

@@ -18,7 +18,7 @@ from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.ports import Ports
 from aether_infra.dev.downloads import MAIN_CLASS, NODE_JAR_VARIABLE
 from aether_infra.dev.jdk import JAVA_VARIABLES
-from aether_infra.dev.keys import LocalKeys
+from aether_infra.dev.keys import ADMIN_VARIABLE, CLIENT_VARIABLE, LocalKeys
 from aether_infra.dev.settings import LocalSettings
 from aether_infra.remote.tunnels import LOOPBACK
 
@@ -37,8 +37,14 @@ AGENT_OPTIONS: Final = (
 """Each agent reports to `NAME.txt`. The repairs must load before any class of Aether."""
 SETTINGS_FILE: Final = "aether.toml"
 LOG_SETTINGS_FILE: Final = "log4j2.properties"
-INHERITED_VARIABLES: Final = ("LANG", "LC_ALL", "LC_CTYPE", "SYSTEMROOT")
-"""All that the node gets of the user's environment: the encoding of file names, and what sockets need on Windows."""
+INHERITED_VARIABLES: Final = ("SYSTEMROOT",)
+"""All that the node gets of the user's environment. Sockets need it on Windows."""
+LOCALE: Final = {"LANG": "C.UTF-8"}
+"""Java decodes the variables and the names of files with the encoding of the locale."""
+OWN_VARIABLES: Final = {
+    "CORE_MAX": "1",
+    "SYNC_RETRY_INTERVAL_MS": "250",  # The node waits this long for its peers (ProtocolConfig.java).
+}
 JAVA_OPTIONS: Final = (
     "-XX:TieredStopAtLevel=1",  # A quick start matters more than throughput.
     "-XX:-UsePerfData",  # It would leave a file in /tmp.
@@ -48,11 +54,14 @@ JAVA_OPTIONS: Final = (
     "-Dstderr.encoding=UTF-8",
     f"-Dlog4j2.configurationFile={LOG_SETTINGS_FILE}",
 )
+DEBUG_OPTIONS: Final = (
+    "-Daether.infra.transaction.idle.seconds=86400",  # A transaction looks abandoned at a breakpoint.
+)
 DIRECTORY_PROPERTIES: Final = ("aether-infra.drain", "java.io.tmpdir", "maven.repo.local", "user.home")
 """With its own home, the node finds neither the user's Maven settings nor the credentials of a cloud."""
 
 
-@frozen(kw_only=True)
+@frozen(kw_only=True, repr=False)
 class Launch:
     """How to start a node."""
 
@@ -63,6 +72,9 @@ class Launch:
     databases: Mapping[str, Any]
     """The table `[database]`."""
     keys: LocalKeys
+    variables: Mapping[str, str]
+    """The user's variables for the applications."""
+    debug_port: int | None
 
     def write_files(self, directory: Path) -> None:
         """Write the agents and the settings."""
@@ -80,6 +92,7 @@ class Launch:
             *shlex.split(self._node_variables["JAVA_OPTS"]),
             *JAVA_OPTIONS,
             *(f"-D{name}={directory}" for name in DIRECTORY_PROPERTIES),
+            *self._debug_options,
             *AGENT_OPTIONS,
             "--class-path",
             os.pathsep.join(map(str, self.class_path)),
@@ -91,14 +104,25 @@ class Launch:
     def environment(self) -> dict[str, str]:
         """All variables of the process."""
         inherited = {name: os.environ[name] for name in INHERITED_VARIABLES if name in os.environ}
-        own = {
-            API_KEYS: self.keys.format_list(),
-            "CORE_MAX": "1",
-            "SYNC_RETRY_INTERVAL_MS": "250",  # The node waits this long for its peers (ProtocolConfig.java).
+        own = {**self._node_variables, **OWN_VARIABLES, API_KEYS: self.keys.format_list()}
+        # The node gets UTF-8, whatever the encoding of the user's locale.
+        given = {
+            name: os.fsdecode(each.encode(errors="surrogateescape")) for name, each in self.variables.items()
         }
-        variables = inherited | self._node_variables | own
+        variables = {**inherited, **LOCALE, **given, **own}
         del variables["NODE_SETTINGS"]  # It can contain a password.
         return variables
+
+    @property
+    def _debug_options(self) -> list[str]:
+        """The protocol has no authentication, so the port must not be reachable from another computer."""
+        if not self.debug_port:
+            return []
+        address = f"{LOOPBACK}:{self.debug_port}"
+        return [
+            f"-agentlib:jdwp=transport=dt_socket,server=y,suspend=n,quiet=y,address={address}",
+            *DEBUG_OPTIONS,
+        ]
 
     @property
     def _node_variables(self) -> dict[str, str]:
@@ -120,6 +144,6 @@ class Launch:
 
 def list_ignored_variables() -> list[str]:
     """The user's variables that would configure a node if it got them."""
-    used = {NODE_JAR_VARIABLE, "AETHER_CONFIG"}
+    used = {NODE_JAR_VARIABLE, "AETHER_CONFIG", ADMIN_VARIABLE, CLIENT_VARIABLE}
     names = (name for name in os.environ if name.startswith(("AETHER_", "OTEL_")) or name in JAVA_VARIABLES)
     return sorted({*names} - used)

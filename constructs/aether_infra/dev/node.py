@@ -11,7 +11,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -23,10 +23,10 @@ from aether_infra.cluster.ports import Ports
 from aether_infra.cluster.protocol import Key
 from aether_infra.cluster.releases import DEFAULT_VERSION
 from aether_infra.dev.launch import DEV_AGENT, HEAP_MIB, NODE_ID, REPAIR_AGENT, STANDALONE_AGENT, Launch
-from aether_infra.errors import CommandError, UsageError
+from aether_infra.errors import CommandError, ConfigError, Problem, UsageError
 from aether_infra.progress import report
 from aether_infra.remote.executables import free_port, is_listening
-from aether_infra.remote.management_api import ApiError, ManagementApi
+from aether_infra.remote.management_api import ApiError, ManagementApi, NoResponseError
 from aether_infra.remote.membership import read_membership
 from aether_infra.remote.tunnels import LOOPBACK
 
@@ -34,6 +34,8 @@ START_SECONDS: Final = 180
 POLL_SECONDS: Final = 0.1
 LOG_SECONDS: Final = 2
 """How long to wait for the last lines of a node that has exited."""
+SUSPENDED_SECONDS: Final = 3
+"""How long a node with a debugger's port may take to respond, before it counts as suspended."""
 CLUSTER_PORTS: Final = range(20000, 30000)
 """Below the ports that systems assign, so none can equal the management port."""
 PLAIN_PATH: Final = re.compile(r"[\w/:.+@~-]+", re.ASCII)
@@ -51,16 +53,31 @@ class NodeExitError(CommandError):
     """The node's process has ended."""
 
 
-def choose_ports(application: int) -> Ports:
-    """Add free ports to that of the applications. Raises a UsageError if that one is not available."""
-    # macOS can bind to loopback while another process listens on all addresses.
-    problem = "is in use" if is_listening(application) else _try_to_bind(application, socket.SOCK_STREAM)
-    if problem:
-        raise UsageError(f"port {application} {problem}. To use a free one, add --port {free_port()}")
+def check_ports(by_option: Mapping[str, int | None]) -> None:
+    """Raise a ConfigError if one of the user's TCP ports is not available."""
+    problems = []
+    first: dict[int, str] = {}
+    for option, port in by_option.items():
+        if not port:
+            continue
+        # macOS can bind to loopback while another process listens on all addresses.
+        problem = "is in use" if is_listening(port) else _try_to_bind(port, socket.SOCK_STREAM)
+        if first.setdefault(port, option) != option:
+            problem = f"is also that of {first[port]}"
+        if problem:
+            problems.append(
+                Problem("", f"port {port} {problem}. To use a free one, add {option} {free_port()}")
+            )
+    if problems:
+        raise ConfigError(problems, "ports")
+
+
+def choose_ports(application: int, debugger: int | None) -> Ports:
+    """Add free ports to that of the applications."""
     for _ in range(100):
         ports = Ports(application=application, management=free_port(), cluster=secrets.choice(CLUSTER_PORTS))
         udp = (ports.cluster, ports.failure_detection)
-        if application not in {ports.management, *udp} and not any(
+        if {application, debugger}.isdisjoint({ports.management, *udp}) and not any(
             _try_to_bind(port, socket.SOCK_DGRAM) for port in udp
         ):
             return ports
@@ -115,12 +132,15 @@ class LocalNode:
     Attributes:
         api: its management API, with the admin key.
         application_url: where it serves the applications.
+        suspensions: how often `wait_while_suspended` has had to wait.
     """
 
     def __init__(self, launch: Launch, directory: Path, process: subprocess.Popen[bytes]) -> None:
         self.api = ManagementApi(f"http://{LOOPBACK}:{launch.ports.management}", launch.keys.admin)
         self.application_url = f"http://{LOOPBACK}:{launch.ports.application}"
+        self.suspensions = 0
         self._ports = launch.ports
+        self._has_debugger = bool(launch.debug_port)
         self._directory = directory
         self._process = process
         self._log = threading.Thread(target=self._relay_log, daemon=True)
@@ -137,6 +157,24 @@ class LocalNode:
         if code == OUT_OF_MEMORY_STATUS:
             raise NodeExitError(f"the node has run out of memory. {HEAP_GROWS}, so run the command again")
         raise NodeExitError(f"the node has exited with status {code}: see its log above")
+
+    def wait_while_suspended(self) -> None:
+        """Wait until a debugger lets the node respond. Raises a NodeExitError if the process has ended."""
+        if self._is_suspended():
+            self.suspensions += 1
+            report("Waiting for the node, which the debugger has probably suspended")
+            while self._is_suspended():
+                time.sleep(POLL_SECONDS)
+
+    def _is_suspended(self) -> bool:
+        self.check_alive()
+        if not self._has_debugger:
+            return False
+        try:
+            self.api.within(SUSPENDED_SECONDS).fetch(self.api.routes.status)
+        except ApiError as error:
+            return isinstance(error, NoResponseError)
+        return False
 
     def warn_of_full_heap(self) -> None:
         """Advise a restart before the heap is full. Without the metric, `check_alive` still explains the exit."""

@@ -20,7 +20,7 @@ from aether_infra.cluster.ports import Ports
 from aether_infra.cluster.releases import DEFAULT_IMAGE
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.checks import ENV_REFERENCE
-from aether_infra.config.problems import join_path, walk
+from aether_infra.config.problems import join_path, show, walk
 from aether_infra.config.syntax import parse, read_text
 from aether_infra.errors import ConfigError, Problem
 
@@ -44,21 +44,37 @@ class LocalSettings:
     """Whether the applications take tokens instead of API keys."""
     ignored: Sequence[str] = ()
     """The file's other tables and keys."""
+    has_database: bool = False
+    """Whether the file gives a cluster a database."""
+    cluster_variables: Collection[str] = ()
+    """The names of the variables and secrets that a cluster's applications get."""
     warnings: Sequence[Problem] = ()
 
 
-def read_settings(path: Path) -> LocalSettings:
-    """Read a configuration. Raises a ConfigError that lists the problems of the keys that a local node uses."""
+def read_settings(path: Path, given: Mapping[str, str]) -> LocalSettings:
+    """Read a configuration. The `given` variables override those of `[cloud.environment]`.
+
+    Raises:
+        ConfigError: a key that a local node uses is invalid. The error lists every problem.
+    """
     problems: list[Problem] = []
+    hidden: dict[str, str] = {}
     try:
         document, problems = parse(read_text(path))
-        variables = _list_variables(document)
+        tables = _select_tables(document)
+        variables = _list_variables(tables) - given.keys()
         ignored = sorted(_list_ignored(document, variables))
         # The first pass checks the references, and the second one the values for which they stand.
-        environment = _load_selection(document, variables).cloud.environment
-        config = _load_selection({**document, **_resolve(_select_tables(document), environment)}, variables)
+        environment = {**_load_selection(document, variables, given).cloud.environment, **given}
+        hidden = {
+            _resolve(each, environment): each
+            for each in _list_strings(tables)
+            if _list_variables(each) & given.keys()
+        }
+        config = _load_selection({**document, **_resolve(tables, environment)}, variables, given)
     except ConfigError as error:
-        raise ConfigError([*problems, *map(_adapt_hint, error.problems)], str(path)) from None
+        found = [_hide_values(_adapt_hint(each), hidden) for each in error.problems]
+        raise ConfigError([*problems, *found], str(path)) from None
     if problems:
         raise ConfigError(problems, str(path))
     used = (*TABLES, *(f"cloud.{name}" for name in CLOUD_KEYS))
@@ -69,7 +85,9 @@ def read_settings(path: Path) -> LocalSettings:
         port=config.app_http.port,
         uses_tokens=config.security_mode == "jwt",
         ignored=ignored,
-        warnings=[each for each in config.warnings if each.path.startswith(used)],
+        has_database="database" in document or "database" in _get_table(document, "cloud", "aws"),
+        cluster_variables=_list_cluster_variables(document),
+        warnings=[_hide_values(each, hidden) for each in config.warnings if each.path.startswith(used)],
     )
 
 
@@ -87,10 +105,19 @@ def _select_tables(document: Mapping[str, Any]) -> dict[str, Any]:
     return tables
 
 
-def _list_variables(document: Mapping[str, Any]) -> set[str]:
-    """The variables to which the selected tables refer."""
-    strings = (value for _, value in walk(_select_tables(document), "") if isinstance(value, str))
-    return {name for each in strings for name in re.findall(ENV_REFERENCE, each)}
+def _list_strings(value: Any) -> list[str]:
+    return [each for _, each in walk({"value": value}, "") if isinstance(each, str)]
+
+
+def _list_variables(value: Any) -> set[str]:
+    """The variables to which a string or a table refers."""
+    return {name for each in _list_strings(value) for name in re.findall(ENV_REFERENCE, each)}
+
+
+def _list_cluster_variables(document: Mapping[str, Any]) -> set[str]:
+    """Leave out those to which the nodes' tables refer, such as the password of the database."""
+    names = {*_get_table(document, "cloud", "environment"), *_get_table(document, "cloud", "secrets")}
+    return names - _list_variables({name: table for name, table in document.items() if name != "cloud"})
 
 
 def _list_ignored(document: Mapping[str, Any], variables: Collection[str]) -> Iterator[str]:
@@ -102,11 +129,14 @@ def _list_ignored(document: Mapping[str, Any], variables: Collection[str]) -> It
         yield join_path("cloud.environment", name)
 
 
-def _load_selection(document: Mapping[str, Any], variables: Collection[str]) -> AetherConfig:
+def _load_selection(
+    document: Mapping[str, Any], variables: Collection[str], given: Collection[str]
+) -> AetherConfig:
     """Validate the selected keys with the rules of a whole file."""
     cloud = {name: value for name, value in _get_table(document, "cloud").items() if name in CLOUD_KEYS}
     environment = _get_table(document, "cloud", "environment")
     cloud["environment"] = {name: value for name, value in environment.items() if name in variables}
+    cloud["environment"] |= dict.fromkeys(_list_variables(_select_tables(document)) & {*given}, "given")
     # The rules need a cloud, and this one has no required keys. They also compare `app-http.port` with the other ports.
     cloud |= {"image": DEFAULT_IMAGE, "kubernetes": {}}
     cluster = {"ports": _get_table(document, "cluster", "ports")}
@@ -116,9 +146,17 @@ def _load_selection(document: Mapping[str, Any], variables: Collection[str]) -> 
 def _adapt_hint(problem: Problem) -> Problem:
     if "[cloud.secrets]" not in problem.hint:
         return problem
-    return evolve(
-        problem, hint="dev reads no secrets: use a variable of [cloud.environment], or another --config"
-    )
+    return evolve(problem, hint="dev reads no secrets: pass the variable with --env or --env-file")
+
+
+def _hide_values(problem: Problem, templates: Mapping[str, str]) -> Problem:
+    """Quote the file's own string instead of one that contains a given variable, which may be a secret."""
+    for value, template in templates.items():
+        message = problem.message.replace(show(value), show(template))
+        problem = evolve(
+            problem, message=message, hint="" if value and value in problem.hint else problem.hint
+        )
+    return problem
 
 
 def _resolve(value: Any, variables: Mapping[str, str]) -> Any:

@@ -12,10 +12,12 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import threading
 import time
 import zipfile
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from pathlib import Path
 from random import Random
@@ -29,7 +31,7 @@ from cluster_scenarios import MARKS, NEEDS_REAL_NODES, NODE_JAR
 from compile_java import find_jdk
 from demo_builds import CANNOT_START, JAR, REJECTED, build_demo, write_target
 from doc_pages import ROOT, blocks
-from event_slices import PUBLISHES, Builder, Part
+from event_slices import PUBLISHES, Builder, Part, count_deliveries
 from identity_provider import IdentityProvider
 from installation import README, Computer, read_commands
 from local_database import run_database
@@ -43,6 +45,9 @@ from aether_infra.applications.packing import pack_jar
 from aether_infra.dev.downloads import DRIVER_URL
 
 pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
+COMPLAINT = re.compile(r"(?m)^(?:\S+ (?:WARN|ERROR) |warning|WARNING|error).*")
+BREAKPOINT_SECONDS = 40
+"""Longer than the timeouts of a call, of the lock on the applications, and of a node that does not respond."""
 PRODUCTION = f"""
 [cloud]
 image = "${{env:SET_ONLY_IN_THE_PIPELINE}}"
@@ -115,6 +120,13 @@ def is_running(pid):
         return "zombie" not in Path(f"/proc/{pid}/status").read_text("utf-8")
     except (FileNotFoundError, ProcessLookupError):
         return False
+
+
+def list_listeners(pid):
+    """The protocol and address of each port of a process."""
+    sockets = subprocess.check_output(["ss", "-Hlntup"], text=True, timeout=60).splitlines()
+    own = [each.split() for each in sockets if f"pid={pid}," in each]
+    return {(each[0], each[4].rpartition(":")[0]) for each in own}
 
 
 @pytest.fixture
@@ -205,12 +217,7 @@ def test_it_responds_as_production_does_without_touching_production(start, tmp_p
         assert "live-shop" not in "".join([*seen, dev.query("/api/config").text])
         assert re.search("using aether.toml, except for .*cloud.secrets, database, endpoints", dev.output)
         assert "AETHER_DATABASE_HOST" in dev.output
-        sockets = subprocess.check_output(["ss", "-Hlntup"], text=True, timeout=60).splitlines()
-        own = [each.split() for each in sockets if f"pid={java}," in each]
-        assert {(each[0], each[4].rpartition(":")[0]) for each in own} == {
-            ("tcp", "127.0.0.1"),
-            ("udp", "127.0.0.1"),
-        }
+        assert list_listeners(java) == {("tcp", "127.0.0.1"), ("udp", "127.0.0.1")}
     assert dev.process.returncode == 0
     assert_no_trace(java, environment)
 
@@ -227,7 +234,7 @@ def test_each_build_serves_and_no_broken_one_fails_a_request(start, tmp_path):
         with dev.expecting("\ncurl "):
             write_target(target, build_demo(word, **options))
         assert {dev.greet() for _ in range(5)} == {f"{word}, you!"}
-        assert len(dev.query("/api/blueprints").json()["blueprints"]) == 1, "a copy is left"
+        assert len(dev.query("/api/blueprints").json()["blueprints"]) == 1, "another build is left"
 
     with start("target") as dev:
         curl = dev.wait_for(r"(?m)^curl .*")[0]
@@ -237,6 +244,9 @@ def test_each_build_serves_and_no_broken_one_fails_a_request(start, tmp_path):
         try:
             for number in range(10):
                 release(f"Hi {number:02}")
+            with dev.expecting("(?s)is unchanged.*\ncurl "):
+                write_target(target, build_demo("Hi 09"))
+            assert not COMPLAINT.findall(dev.output)
             for broken, cause in (
                 (build_demo("Wrong", REJECTED), "is too new"),
                 (build_demo("Wrong", CANNOT_START), "NoFactory"),
@@ -254,25 +264,111 @@ def test_each_build_serves_and_no_broken_one_fails_a_request(start, tmp_path):
             done.set()
             client.join()
         assert statuses.keys() == {200}
-        assert not re.search("supervisor|The copy stays|warning", dev.output)
+        assert not re.search("supervisor|warning", dev.output)
 
 
 def test_jars_that_are_replaced_one_after_another_are_one_release_and_events_arrive(start, tmp_path):
+    """A second application subscribes to the same topic."""
     (tmp_path / "aether.toml").write_text('[messaging.placed]\ntopic_name = "placed"\n', "utf-8")
     builder = Builder.compile(tmp_path, find_jdk() / "bin/javac", NODE_JAR)
-    parts = {"orders": Part("1.0.0", PUBLISHES), "mailer": Part("1.0.0")}
-    target = tmp_path / "target"
-    target.mkdir()
-    for file in builder.build("1.0.0", parts):
-        shutil.copy(file, target)
-    with start("target") as dev:
-        with dev.expecting("\ncurl "):
-            for file in reversed(builder.build("1.0.0", parts, build="second")):
-                shutil.copy(file, target)
-                time.sleep(2)
-        assert dev.output.count("Deploying the new build") == 1
-        assert dev.call("/place/first").is_success
-        dev.wait_for("received by mailer first")
+    parts = {
+        "club": {
+            "orders": Part("1.0.0", PUBLISHES),
+            "mailer": Part("1.0.0", calls="ledger"),
+            "ledger": Part("1.0.0"),
+        },
+        "audit": {"record": Part("1.0.0")},
+    }
+
+    def build(name, content, pause_seconds=0):
+        (tmp_path / name).mkdir(exist_ok=True)
+        for file in reversed(builder.build("1.0.0", parts[name], name=name, build=content)):
+            time.sleep(pause_seconds)
+            shutil.copy(file, tmp_path / name)
+
+    for name in parts:
+        build(name, "first")
+    with start(*parts) as dev:
+        for name in parts:
+            with dev.expecting(f"{name} runs"):
+                build(name, "second", pause_seconds=2)
+            assert dev.output.count(f"Deploying the new build of com.example:{name}") == 1
+            assert dev.call(f"/place/{name}").is_success
+            for subscriber in ("mailer", "ledger", "record"):
+                dev.wait_for(f"received by {subscriber} {name}")
+        assert set(count_deliveries(dev.output).values()) == {1}
+        assert not COMPLAINT.findall(dev.output)
+
+
+def test_the_test_in_the_manual_passes(tmp_path, environment):
+    (example,) = blocks(ROOT / "docs/how-to/dev.md", "python")
+    (tmp_path / "test_demo.py").write_text(example.replace("8071", str(reserve_port())), "utf-8")
+    (tmp_path / "demo").mkdir()
+    write_target(tmp_path / "demo/target")
+    environment["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{environment['PATH']}"
+    command = [sys.executable, "-m", "pytest", "--capture=no", "test_demo.py"]
+    subprocess.run(command, cwd=tmp_path, env=environment, check=True, timeout=TIMEOUT_SECONDS)
+    assert not list(Path(environment["TMPDIR"]).iterdir())
+
+
+def test_a_service_gets_its_variables_and_waits_at_a_breakpoint(start, tmp_path):
+    jar = build_with_router(Path(__file__).with_name("HelloRoutes.java"), tmp_path)
+    target = write_target(tmp_path / "target", jar.read_bytes())
+    (tmp_path / ".env").write_text("FROM_FILE='private ä€ ${HOME}'\r\nZIP=007\r\n", "utf-8-sig")
+    debug_port = reserve_port()
+    options = ["--env-file=.env", "--env=OWN", f"--debug-port={debug_port}", "--client-key=k3y"]
+
+    def read(name):
+        url = f"http://127.0.0.1:{dev.port}/variables/{name}"
+        response = httpx.get(url, headers={"X-API-Key": "k3y"}, timeout=TIMEOUT_SECONDS)
+        return response.raise_for_status().text
+
+    def rebuild(mark):
+        with zipfile.ZipFile(jar, "a") as file:
+            file.writestr(mark, "")
+        write_target(target, jar.read_bytes())
+
+    with start("target", *options, OWN="private too", OTHER="x", LC_ALL="C", PYTHONUTF8="0") as dev:
+        values = [*map(read, ("FROM_FILE", "ZIP", "OWN", "OTHER"))]
+        assert values == ["private ä€ ${HOME}", "007", "private too", "unset"]
+        java = dev.java
+        assert list_listeners(java) == {("tcp", "127.0.0.1"), ("udp", "127.0.0.1")}
+        public = dev.output + dev.query("/api/config").text + Path(f"/proc/{java}/cmdline").read_text("utf-8")
+        assert not re.search("private|k3y", public)
+
+        jdb = [str(find_jdk() / "bin/jdb"), ["-attach", f"127.0.0.1:{debug_port}"]]
+        with (
+            ThreadPoolExecutor(50) as pool,
+            closing(pexpect.spawn(*jdb, timeout=TIMEOUT_SECONDS)) as debugger,
+        ):
+            debugger.expect("> ")
+            # The first breakpoint suspends the whole JVM, and the second one only the request's thread. They are not
+            # in the slice's own class, because jdb would select that of any build.
+            for stop, resume in (("stop in", "cont"), ("stop thread in", "resume")):
+                debugger.sendline(f"{stop} java.lang.System.getenv()")
+                debugger.expect("Set breakpoint")
+                waiting = [pool.submit(read, "ZIP")]
+                debugger.expect("Breakpoint hit")
+                debugger.sendline("clear java.lang.System.getenv()")
+                debugger.expect("Removed")
+                waiting += [pool.submit(read, "ZIP") for _ in range(40)]
+                with dev.expecting("demo runs"):
+                    rebuild(stop)
+                    time.sleep(BREAKPOINT_SECONDS)
+                    assert not waiting[0].done()
+                    debugger.sendline(resume)
+                assert {each.result() for each in waiting} == {"007"}
+            # This one stops a deployment.
+            with dev.expecting("demo runs"):
+                debugger.sendline("stop in org.pragmatica.http.routing.PathParameter.aString")
+                debugger.expect("Set breakpoint")
+                rebuild("interrupted")
+                debugger.expect("Breakpoint hit")
+                time.sleep(BREAKPOINT_SECONDS)
+                debugger.sendline("exit")
+                debugger.expect(pexpect.EOF)
+        assert (read("ZIP"), dev.java) == ("007", java)
+        assert not COMPLAINT.findall(dev.output)
 
 
 def test_tokens_work_as_in_production(start, tmp_path):
@@ -314,7 +410,7 @@ def test_an_explicit_database_is_migrated_and_used(prefix, start, tmp_path):
         query = {"sql": "SELECT count(*)::text AS v FROM notes", "parameters": [], "read": "string"}
         return dev.call("/queries", query | {"inTransaction": True}).text
 
-    scripts = ["CREATE TABLE notes (note text);", "INSERT INTO notes VALUES ('a;b');"]
+    scripts = ["CREATE TABLE notes (note text);", "INSERT INTO notes VALUES ('a;b');", "TRUNCATE notes;"]
     build(scripts[0])
     with run_database() as database:
         database.query("CREATE USER me PASSWORD 'p@ss\"w/ord'")
@@ -326,12 +422,25 @@ def test_an_explicit_database_is_migrated_and_used(prefix, start, tmp_path):
         variables = {"XDG_CACHE_HOME": str(tmp_path / "cache"), "PGPASSWORD": 'p@ss"w/ord'}
         with start(JAR, "blueprint.jar", url, **variables) as dev:
             assert count_notes() == "0"
+            with dev.expecting("demo runs"):
+                build(*scripts[:2])
+            assert count_notes() == "1"
+            assert not COMPLAINT.findall(dev.output)
             with dev.expecting("(?s)migrations .* failed.*still serves"):
-                build(scripts[0], "INSERT INTO nothing VALUES (1);")
+                build(*scripts[:2], "INSERT INTO nothing VALUES (1);")
             with dev.expecting("demo runs"):
                 build(*scripts)
-            assert count_notes() == "1"
+            assert count_notes() == "0"
+            with dev.expecting("(?s)recreate your local database.*still serves"):
+                build(scripts[0], "INSERT INTO notes VALUES ('corrected');")
             assert "w/ord" not in dev.output + dev.query("/api/config").text
+            assert "schema_required" not in dev.output
+        with start(JAR, "blueprint.jar", url, until="recreate your local database", **variables) as dev:
+            assert dev.process.wait(TIMEOUT_SECONDS) == 1
+        database.query("DROP DATABASE shop")
+        database.query("CREATE DATABASE shop OWNER me")
+        with start(JAR, "blueprint.jar", url, **variables) as dev:
+            assert count_notes() == "1"
 
 
 def test_a_database_in_the_resources_of_a_blueprint_is_neither_used_nor_migrated(start, tmp_path):
@@ -363,7 +472,7 @@ def test_a_database_in_the_resources_of_a_blueprint_is_neither_used_nor_migrated
                 query = {"sql": "SELECT 1", "parameters": [], "read": "int", "inTransaction": uses_database}
                 command = [*shlex.split(template), "--json", json.dumps(query)]
                 assert cause in subprocess.check_output(command, text=True, timeout=60)
-            with dev.expecting("(?s)migrations .* failed.*still serves"):
+            with dev.expecting("(?s)has migrations .* no such database.*still serves"):
                 build({"schema/V1__notes.sql": b"CREATE TABLE notes (note text);"})
         assert not select.select([database], [], [], 0)[0], "the node has connected"
 
