@@ -83,6 +83,8 @@ class Cluster:
     has_repairs: bool = False
     """Whether the nodes accept a publisher without a subscriber."""
     runs_two_versions: bool = True
+    is_standalone: bool = False
+    """Whether it is a cluster of one node, which needs no key to start a second version."""
 
     @property
     def first_repository(self) -> dict[str, bytes]:
@@ -154,7 +156,7 @@ class Cluster:
         """Whether the leader accepts a blueprint although another one owns a version of its slices."""
         is_announced = self.config.get("aether-infra.applied", "").split()[:2] == ["replacing", id_]
         is_recorded = f";current {id_} " in self.config.get("aether-infra.desired", "")
-        is_next_version = base(owner) == base(id_) and (is_announced or is_recorded)
+        is_next_version = base(owner) == base(id_) and (is_announced or is_recorded or self.is_standalone)
         return owner in {"", id_} or (self.runs_two_versions and is_next_version)
 
     def find_owner(self, artifact: str) -> str:

@@ -121,6 +121,7 @@ class SimulatedWorker:
         self.close()
         cluster = self.simulation.cluster
         self.node = FaultyCluster({}, rng=cluster.rng, nodes=[self.name], leader=self.name, now=cluster.now)
+        self.node.is_standalone = True
         self.is_frozen = False
         self._failed: set[str] = set()
         self._started: set[str] = set()
