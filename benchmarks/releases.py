@@ -5,7 +5,8 @@ from __future__ import annotations
 import argparse
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from itertools import count
 from pathlib import Path
 from statistics import median
@@ -58,14 +59,14 @@ def parse_options() -> argparse.Namespace:
     )
     add("--kills", action="store_true", help="after the changes, kill the CLI and the leader during updates")
     add(
-        "--pairs", type=int, help=f"instead of the changes, alternate so many updates with those of {RELEASE}"
+        "--pairs", type=int, default=0, help=f"first alternate so many updates with those of {RELEASE}"
     )
     add("--build-only", action="store_true", help="only fill the cache of builds, below --logs")
     options = parser.parse_args()
     if options.changes < 2:
         parser.error("--changes must be at least 2")
-    if options.pairs is not None and (options.pairs < 1 or options.kills or options.released):
-        parser.error("--pairs must be at least 1, and excludes --kills and --released")
+    if options.pairs < 0 or (options.pairs and options.released):
+        parser.error("--pairs must not be negative, and excludes --released")
     return options
 
 
@@ -176,49 +177,50 @@ def finish(call: Call) -> bool:
     return not any(totals[name] for name in ERRORS)
 
 
-def is_reliable(totals: Mapping[str, int]) -> bool:
-    """Whether few enough requests have failed, and no node has restarted."""
-    return totals["failed"] <= MAX_FAILURES * totals["requests"] and not totals["restarts"]
+def begin(call: Call, options: argparse.Namespace, first: Change) -> None:
+    """Deploy the first version, and start the traffic."""
+    call("begin", first=asdict(first), workers=options.workers, rate=options.rate)
+
+
+def compare(ours: Call, options: argparse.Namespace, first: Change, updates: Sequence[Change]) -> float:
+    """Run each update on a cluster of the release, and then on ours. Return the ratio of the median times."""
+    with launch("releases_cluster", options, create_setup(options, is_released=True)) as released:
+        calls = {RELEASE: released, "this checkout": ours}
+        with ThreadPoolExecutor() as pool:
+            [*pool.map(partial(begin, options=options, first=first), calls.values())]
+        for call in calls.values():
+            call("stop_traffic")
+        runs: dict[str, list[dict[str, float]]] = {name: [] for name in calls}
+        print_header("update", *(f"{name}, seconds" for name in runs))
+        for number, update in enumerate(updates, 1):
+            for name, call in calls.items():
+                runs[name].append(time_update(call, update, options.rate))
+            print_row(number, *(f"{sum(run[-1].values()):.1f}" for run in runs.values()))
+        print_medians(runs)
+        before, now = map(median_seconds, runs.values())
+        print(f"An update takes {now / before:.2f} of the time of {RELEASE}, which has these totals:")
+        finish(released)
+    print()
+    ours("start_traffic", rate=options.rate)
+    return now / before
 
 
 def measure(options: argparse.Namespace, first: Change, changes: Sequence[Change]) -> bool:
-    """Run the changes on one cluster. Return whether they meet the aim, which permits failed requests after a kill."""
+    """Run the pairs, the other changes and the kills. Return whether they meet the aim."""
     with launch("releases_cluster", options, create_setup(options, is_released=options.released)) as call:
-        call("begin", first=asdict(first), workers=options.workers, rate=options.rate)
-        surprises = run_changes(call, [each for each in changes if each.kind not in KILLS])
+        is_fast = True
+        if options.pairs:
+            is_fast = compare(call, options, first, changes[: options.pairs]) <= MAX_TIME_RATIO
+        else:
+            begin(call, options, first)
+        surprises = run_changes(call, [each for each in changes[options.pairs :] if each.kind not in KILLS])
         time.sleep(options.after_seconds)
         call("settle")
-        totals = call("count_so_far")
+        totals = call("count_so_far")  # A killed node fails requests, so the aim excludes the kills.
+        is_reliable = totals["failed"] <= MAX_FAILURES * totals["requests"] and not totals["restarts"]
         if options.kills:
             surprises += run_kills(call, [each for each in changes if each.kind in KILLS])
-        return finish(call) and is_reliable(totals) and not surprises
-
-
-def compare(options: argparse.Namespace, first: Change, changes: Sequence[Change]) -> bool:
-    """Run each update on two clusters in turn, while the other one is idle. Return whether ours meets the aim."""
-    ours = "this checkout"
-    runs: dict[str, list[dict[str, float]]] = {RELEASE: [], ours: []}
-    with ExitStack() as clusters:
-        calls = {
-            name: clusters.enter_context(
-                launch("releases_cluster", options, create_setup(options, is_released=name == RELEASE))
-            )
-            for name in runs
-        }
-        for call in calls.values():
-            call("begin", first=asdict(first), workers=options.workers, rate=options.rate)
-            call("stop_traffic")
-        print_header("update", *(f"{name}, seconds" for name in runs))
-        for number, change in enumerate(changes, 1):
-            for name, call in calls.items():
-                runs[name].append(time_update(call, change, options.rate))
-            print_row(number, *(f"{sum(run[-1].values()):.1f}" for run in runs.values()))
-        print_medians(runs)
-        ratio = median_seconds(runs[ours]) / median_seconds(runs[RELEASE])
-        print(f"An update takes {ratio:.2f} of the time of {RELEASE}\n\n{RELEASE}:")
-        finish(calls[RELEASE])
-        print(f"\n{ours}:")
-        return finish(calls[ours]) and is_reliable(calls[ours]("count_so_far")) and ratio <= MAX_TIME_RATIO
+        return finish(call) and is_fast and is_reliable and not surprises
 
 
 def time_update(call: Call, change: Change, rate: float) -> dict[str, float]:
@@ -236,16 +238,13 @@ def time_update(call: Call, change: Change, rate: float) -> dict[str, float]:
 def main() -> None:
     """Print the measurements. The exit code is 1 if the releases miss the aim."""
     options = parse_options()
-    if options.pairs:
-        kinds = ["update"] * options.pairs
-    else:
-        kinds = [ROUND[number % len(ROUND)] for number in range(options.changes)]
-        kinds += KILLS if options.kills else []
+    kinds = ["update"] * options.pairs + [ROUND[number % len(ROUND)] for number in range(options.changes)]
+    kinds += KILLS if options.kills else []
     first, *changes = plan_changes(["update", *kinds], options.logs.resolve() / "shop")
     if options.build_only:
         return
     print_host_speed()
-    if not (compare if options.pairs else measure)(options, first, changes):
+    if not measure(options, first, changes):
         raise SystemExit("The releases miss the aim: see benchmarks/README.md")
 
 

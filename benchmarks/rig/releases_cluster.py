@@ -182,6 +182,13 @@ class ReleasesCluster(BenchmarkCluster):
 
     def count_so_far(self) -> dict[str, int]:
         """The totals since the first deployment."""
+        offset = time.time() - time.monotonic()
+        failures = Counter(
+            f"{time.strftime('%X', time.localtime(each.sent_at + offset))}: {each.status}"
+            for each in self.requests
+            if each.has_failed
+        )
+        log(f"failed requests by time and status: {dict(failures)}")
         ended = [process for processes in self.processes.values() for process in processes[:-1] if process]
         return {
             "requests": sum(each.status is not None for each in self.requests),
@@ -199,13 +206,6 @@ class ReleasesCluster(BenchmarkCluster):
     def finish(self) -> dict[str, int]:
         """Stop the traffic, and return the totals with those of the database."""
         self.stop_traffic()
-        offset = time.time() - time.monotonic()
-        failures = Counter(
-            f"{time.strftime('%X', time.localtime(each.sent_at + offset))}: {each.status}"
-            for each in self.requests
-            if each.has_failed
-        )
-        log(f"failed requests by time and status: {dict(failures)}")
         connections = self.database.query("SELECT count(*) FROM pg_stat_activity WHERE usename = 'shop'")
         collisions = sum(node.log.read_text("utf-8", "replace").count(COLLISION) for node in self.nodes)
         totals = {"connections": int(connections), "collisions": collisions}
