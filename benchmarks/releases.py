@@ -58,9 +58,7 @@ def parse_options() -> argparse.Namespace:
         help=f"run the nodes and the CLI of {RELEASE}, from the Git history",
     )
     add("--kills", action="store_true", help="after the changes, kill the CLI and the leader during updates")
-    add(
-        "--pairs", type=int, default=0, help=f"first alternate so many updates with those of {RELEASE}"
-    )
+    add("--pairs", type=int, default=0, help=f"first alternate so many updates with those of {RELEASE}")
     add("--build-only", action="store_true", help="only fill the cache of builds, below --logs")
     options = parser.parse_args()
     if options.changes < 2:

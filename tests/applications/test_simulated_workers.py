@@ -7,7 +7,8 @@ from deployment_scenario import OTHER, SHOP, Scenario, build, deploy
 from simulated_worker import SimulatedWorker
 
 from aether_infra.applications.desired import SharedState
-from aether_infra.cluster.protocol import FOLLOW_SECONDS
+from aether_infra.applications.repository import checksum
+from aether_infra.cluster.protocol import FOLLOW_SECONDS, strip_builds
 
 pytestmark = pytest.mark.scenarios
 
@@ -47,8 +48,12 @@ def test_a_command_returns_once_the_worker_has_followed(scenario, simulation, wo
         (lambda each: each.roll_back(SHOP), NEW),
     ):
         assert scenario.run(change) == "done"
-        assert worker.artifacts == {OTHER_SLICE, *jars}
-        assert all(worker.node.serving(artifact) == {jar} for artifact, jar in jars.items())
+        recorded = simulation.record.current[SHOP].slices
+        assert {*map(strip_builds, recorded)} == {*jars}
+        assert worker.artifacts == {OTHER_SLICE, *recorded}
+        assert all(
+            {*map(checksum, worker.node.serving(name))} == {each.sha1} for name, each in recorded.items()
+        )
     assert read_report(simulation).applications == (f"{OTHER}:1.0.0", f"{SHOP}:2.0.0")
     assert len(list((worker.tmp / "worker/jars").iterdir())) == 3
     assert "warning" not in capsys.readouterr().err
