@@ -55,7 +55,12 @@ resolved_tables restart_on_new_keys restart_policy settings_file slot_of stack_n
 """Members that only the package's own classes need."""
 RARELY_CREATED: Final = ("Alarms", "KmsKeyAccess", "Machine", "NodeAccess", "Release", "TrafficCheck")
 """Classes that a cluster creates for the user. Their arguments are only named."""
-TABLES: Final = {"HealthCheck": "cloud.health", "Manager": "cloud.manager", "Ports": "cluster.ports"}
+TABLES: Final = {
+    "Database": "cloud.aws.database",
+    "HealthCheck": "cloud.health",
+    "Manager": "cloud.manager",
+    "Ports": "cluster.ports",
+}
 """Classes whose arguments correspond to a table of `aether.toml`, other than a cloud's."""
 SEE_SIBLING: Final = re.compile(r" See `(\w+)` for the arguments that are not described here\.")
 """The sentence with which a cluster's docstring borrows descriptions from another cluster of its cloud."""
@@ -261,12 +266,9 @@ def find_common_arguments() -> dict[str, str]:
 def find_table(entry: Entry, argument: Argument) -> str:
     """The table of `aether.toml` that has a key with the argument's name, kind of value and default."""
     paths = [TABLES.get(entry.name)]
-    # In a cluster's part, a name such as `security_group` has another meaning, so a default must confirm the match.
-    if (
-        "Cluster" in entry.name
-        or entry.is_cluster
-        or argument.default not in (None, (), inspect.Parameter.empty)
-    ):
+    # In a cluster's part, a name such as `backups` can have another meaning, so a telling default must confirm it.
+    is_telling = argument.name == "protect" or type(argument.default) in {int, str}
+    if "Cluster" in entry.name or entry.is_cluster or is_telling:
         paths += [f"cloud.{entry.cloud}", "cloud"]
     for path in filter(list_tables().__contains__, paths):
         key = keys_of(list_tables()[path]).get(argument.name)
