@@ -10,6 +10,7 @@ from application_api import TRACE
 
 from aether_infra.applications.responses import MAX_CAUSE_LENGTH, _root_cause
 from aether_infra.cluster.jvm_report import JvmReport, format_repaired
+from aether_infra.cluster.protocol import BUILD_DIGITS, BUILD_MARK
 from aether_infra.cluster.worker_report import WorkerReport
 
 WORKER = """
@@ -110,6 +111,12 @@ FAILURES = {
 def test_which_failure_a_worker_reports(report_after, commands, generation, reason):
     report = report_after("broken", commands)
     assert (report.failed_generation, report.reason) == (generation, reason)
+
+
+def test_a_report_shows_the_versions_of_the_user():
+    id_ = f"g:app:2{BUILD_MARK}{'a' * BUILD_DIGITS}"
+    report = WorkerReport.parse(f"10.0.0.1 serving 3;{id_};;[generation 4: {id_} does not start]")
+    assert (report.applications, report.reason) == (("g:app:2",), PREFIX)
 
 
 def test_the_report_of_an_earlier_release_names_no_failure():

@@ -24,7 +24,7 @@ from urllib.parse import unquote
 from attrs import evolve, field, frozen
 
 from aether_infra.cluster.jvm_report import JvmReport
-from aether_infra.cluster.protocol import Key
+from aether_infra.cluster.protocol import Key, strip_builds
 
 WORKER_KEY: Final = f"{Key.WORKER.full_name}."
 HEALTH_PATH: Final = "/{}.txt"
@@ -42,7 +42,7 @@ class WorkerReport:
     generation: int
     """That of the last record that the worker has run completely."""
     applications: tuple[str, ...] = ()
-    """The ids of the blueprints that it runs, which include their versions."""
+    """The ids of the blueprints that it runs, which include the user's own versions."""
     problems: tuple[str, ...] = ()
     """Words that `operations/causes.py` explains."""
     reason: str = ""
@@ -57,7 +57,7 @@ class WorkerReport:
     @classmethod
     def parse(cls, text: str) -> Self:
         """Parse a report. Raises a ValueError if it is malformed."""
-        headline, applications, problems, reason = text.strip().split(";", 3)
+        headline, applications, problems, reason = strip_builds(text).strip().split(";", 3)
         address, state, generation = headline.split()
         reason, jvm = JvmReport.split(reason)
         failed_generation = None
