@@ -229,6 +229,7 @@ def other_application(build, name="other", version="2.0.0", needs="", instances=
 
 
 def test_load_peak_restores_no_old_version_or_deleted_application(fake, build):
+    fake.runs_two_versions = False  # The repairs turn the autoscaler off.
     for files in (
         build(),
         build("1.1.0"),

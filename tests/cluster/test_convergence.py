@@ -36,7 +36,7 @@ FAKES = r"""
         esac | tr -d '"' | sed "s/^/$((clock - 1000)) /" >>writes
     }
     rounds() { for clock; do clock=$((1000 + clock)); keep_applications a "${connected:-a b c}"; done; }
-    clock=1000 REPAIRS=on
+    clock=1000
 """
 SCRAPE = "mkdir /tmp/health; probe_storage; wait; publish_metrics; cat /tmp/health/metrics.txt"
 APP = "1;current g:app:1 g:app:1 0 0 - g:app:1;current g:app:1 g:web:2 3 0 - g:web:2"
@@ -59,7 +59,7 @@ class Leader:
         """Set our keys, and the state of each slice's instances by blueprint."""
         self.dialect, routes = dialect, dialect.routes
         generation = keys.get("desired", APP).partition(";")[0]
-        reports = {f"node.{id_}": f"{generation} ok 0" for id_ in "abc"}
+        reports = {f"node.{id_}": f"{generation} ok {0 if dialect == ALPHA else 1}" for id_ in "abc"}
         keys = {"desired": APP, "applied": generation, "epoch": "1", **reports, **keys}
         self.respond(routes.config_overrides, {f"aether-infra.{key}": value for key, value in keys.items()})
         self.respond(routes.blueprints, {"blueprints": [{"id": id_} for id_ in blueprints]})
@@ -75,7 +75,8 @@ class Leader:
 
     def run(self, commands: str) -> list[str]:
         """Run shell commands, and return what they print, then each write with its time."""
-        script = load_functions(self.directory, dialect=self.dialect) + confine(FAKES + commands)
+        repairs = "REPAIRS=on\n" if self.dialect == ALPHA else "REPAIRS=none\n"
+        script = load_functions(self.directory, dialect=self.dialect) + confine(FAKES + repairs + commands)
         program = self.directory / "supervisor.sh"
         program.write_text(f"exec 2>&1; : >writes; {script}; cat writes", "utf-8")
         return subprocess.check_output(

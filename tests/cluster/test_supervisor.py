@@ -370,7 +370,7 @@ LEFTOVER = "previous g:app:1\nhave g:app:1 g:old:1 3\nrun g:old:1 3 3 3 -\n"
 OLD = "have g:app:1 g:db:2 3\nhave g:app:1 g:web:1 3\nother g:web:1 3 3 ACTIVE\n"
 OLD_WAITS = "wait g:app:1 for g:app:2 to replace it"
 SCALE = "scale g:app:2 g:web:2 3"
-PLANS = {
+SIDE_BY_SIDE_PLANS = {
     "the old version remains": (BOTH + WEB + OLD, "no", "delete g:app:1 g:app:2"),
     "the old version serves until the recorded one runs": (
         f"{BOTH}{OLD}run g:web:2 0 3 3 3\n",
@@ -388,6 +388,13 @@ PLANS = {
         "yes",
         "reset g:app:2",
     ),
+    "the recorded version has no blueprint": (
+        NEXT,
+        "no",
+        "start g:app:2 0\nwait g:app:3 for g:app:2 to replace it",
+    ),
+}
+PLANS = {
     "converged": (BOTH + WEB, "yes", ""),
     "empty cluster": ("", "no", "start g:app:2 0"),
     "dependency is starting": (
@@ -511,6 +518,11 @@ PLANS = {
 
 @pytest.mark.parametrize(("facts", "is_applied", "plan"), PLANS.values(), ids=PLANS)
 def test_plan(shell, facts, is_applied, plan):
+    assert shell(f"plan_applications {is_applied}", WANT + facts).strip() == plan
+
+
+@pytest.mark.parametrize(("facts", "is_applied", "plan"), SIDE_BY_SIDE_PLANS.values(), ids=SIDE_BY_SIDE_PLANS)
+def test_plan_with_the_repairs(shell, facts, is_applied, plan):
     assert shell(f"REPAIRS=on; plan_applications {is_applied}", WANT + facts).strip() == plan
 
 

@@ -1,7 +1,7 @@
 # The leader's work: make the cluster's applications match the record.
 #
 # Reads: API_WRITE_ONCE KEY_APPLIED KEY_DESIRED OWN_GROUP REPAIRS REPLACING SUPERVISOR connected_count have locks
-#   overrides record
+#   record
 # Sets: connected_count have is_changing
 
 # Reads facts, and prints actions.

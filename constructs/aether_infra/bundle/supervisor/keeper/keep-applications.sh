@@ -3,8 +3,9 @@
 # /tmp/kept  exists after the first round for a process
 #
 # Reads: API_BLUEPRINTS API_CONFIG API_CONFIG_OVERRIDES API_SLICES FAST_INTERVAL FULL_ROUND_INTERVAL INTERVAL_SECONDS
-#   KEY_CHECKED KEY_DESIRED KEY_EXPIRED KEY_LOCK KEY_NODE KEY_PROBE NODE_ID RECORD_POLLS RECORD_POLL_INTERVAL UNLOCKED expired_locks is_changing java lagging_since leader
-#   locks members own_address planned_since record record_copy saved storage uploaded_by
+#   KEY_CHECKED KEY_DESIRED KEY_EXPIRED KEY_LOCK KEY_NODE KEY_PROBE NODE_ID RECORD_POLLS RECORD_POLL_INTERVAL UNLOCKED
+#   expired_locks is_changing java lagging_since leader locks members own_address planned_since record record_copy saved
+#   storage uploaded_by
 # Sets: is_changing last_locks
 
 last_leader='' is_changing=no has_seen_lock=no

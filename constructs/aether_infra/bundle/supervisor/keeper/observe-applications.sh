@@ -38,8 +38,7 @@ wanted_slices() { # record
 # Reads the `want` and `run` facts, and prints `NAME RUNS IS_COMPLETE` for each application.
 assess_applications() {
     awk -v nodes="$CORE_MAX" \
-        -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
-        -f "$SUPERVISOR/keeper/assess-applications.awk" | sort
+        -f "$SUPERVISOR/keeper/artifacts.awk" -f "$SUPERVISOR/keeper/assess-applications.awk" | sort
 }
 # The cluster's record, or the saved one if that is newer or `overrides` is empty.
 newest_record() { # the saved record

@@ -2,8 +2,8 @@
 #
 # `desired.py` describes the record. The directory is a Maven repository from which the node also loads slices.
 #
-# Reads: APPLICATIONS DOWNLOAD JAR_TIMEOUT RECORD SUPERVISOR UPLOAD_SECONDS_PER_MIB WHOLE_DOWNLOAD_TIMEOUT jar others
-#   pruned_checksums sha1 stored
+# Reads: APPLICATIONS DOWNLOAD JAR_TIMEOUT RECORD SUPERVISOR UNLOCKED UPLOAD_SECONDS_PER_MIB WHOLE_DOWNLOAD_TIMEOUT
+#   jar others pruned_checksums sha1 stored
 # Sets: APPLICATIONS DOWNLOAD RECORD UNLOCKED jar pruned_checksums sha1 stored
 
 APPLICATIONS=/data/applications
