@@ -78,8 +78,7 @@ confirm_epoch() {
     epoch=$(print_core_key "$KEY_EPOCH") && replace_file "$WORKER/epoch" "$epoch"
 }
 list_record_jars() { # record
-    record_rows "$1" | awk -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
-        -f "$SUPERVISOR/standalone/worker-rows.awk"
+    record_rows "$1" | awk -f "$SUPERVISOR/keeper/artifacts.awk" -f "$SUPERVISOR/standalone/worker-rows.awk"
 }
 accept_record() { # record
     recorded_rows=$(list_record_jars "$1") || return
