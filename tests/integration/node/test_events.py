@@ -27,6 +27,7 @@ from aether_infra.applications.desired import Record, Version
 from aether_infra.applications.jars import repository_path
 from aether_infra.applications.packing import pack_jar
 from aether_infra.cli.main import run
+from aether_infra.cluster.jvm_report import format_repaired
 from aether_infra.cluster.protocol import Key
 
 pytestmark = [pytest.mark.real, NEEDS_REAL_NODES]
@@ -100,6 +101,12 @@ class Club:
     def write_record(self, record: object) -> None:
         self.request("POST", "/api/config", json={"key": RECORD, "value": str(record)})
 
+    def report_repairs(self) -> None:
+        """Do so as `dev` does, or every release would stop first. The control lacks only the service repairs."""
+        [lifecycle] = self.request("GET", "/api/nodes/lifecycle").json()
+        report = f"{lifecycle['updatedAt']} {format_repaired(512)}"
+        self.request("POST", "/api/config", json={"key": f"{Key.ARCHIVES.full_name}.node-1", "value": report})
+
     def publish(self, id_: str) -> int:
         url = f"http://127.0.0.1:{self.node.application_port}/place/{id_}"
         return self.client.get(url).status_code
@@ -163,7 +170,9 @@ def running(request, tmp_path_factory) -> Iterator[Club]:
     worker = f"-Daether-infra.worker={directory / 'worker'}"
     with run_node(directory, agent, worker, tables=TOPIC) as node, node.connect() as client:
         client.headers["X-API-Key"] = KEY
-        yield Club(node, client, builder, request.param)
+        club = Club(node, client, builder, request.param)
+        club.report_repairs()
+        yield club
 
 
 @pytest.fixture
