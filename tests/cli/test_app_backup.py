@@ -26,8 +26,8 @@ from aether_infra.applications.backups.backup_file import read_backup
 from aether_infra.applications.desired import Entry, Record, Version
 from aether_infra.applications.jars import Blueprint, base_of, read_blueprint, repository_path
 from aether_infra.applications.packaging.package import EMPTY_JAR
-from aether_infra.cli import app_backup
 from aether_infra.applications.renaming import original_jar
+from aether_infra.cli import app_backup
 from aether_infra.cli.main import run
 from aether_infra.errors import ConfigError
 

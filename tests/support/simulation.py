@@ -144,6 +144,7 @@ class Simulation:
             management_api,
         ):
             patch.setattr(module, "time", clock)
+        patch.setattr(session, "POLL_SECONDS", STEP_SECONDS)  # Each poll takes real time.
         patch.setattr(lock, "threading", SimpleNamespace(Event=threading.Event, Thread=self._create_renewal))
         patch.setattr(
             lock,
