@@ -30,8 +30,9 @@ path, (arguments, settings) = pathlib.Path(sys.argv[1]), json.loads(sys.argv[2])
 health = HealthCheck(**settings.pop("health", {}))
 write_stack(functools.partial(FargateCluster, **arguments), path, health=health, **settings)
 stack, stacks.SECRETS = json.loads(path.read_bytes()), Placeholders()
-nodes = stacks.read_core_nodes(stack)
-path.write_text(json.dumps({"nodes": [attrs.asdict(each) for each in [*nodes, stacks.read_worker(stack)]]}))
+nodes = [attrs.asdict(each) for each in [*stacks.read_core_nodes(stack), stacks.read_worker(stack)]]
+groups = {"aws_lb_target_group": stack["resource"].get("aws_lb_target_group")}
+path.write_text(json.dumps({"nodes": nodes, "resource": groups}))
 """
 """It runs with the code of that release, which alone can read the JSON of its stacks."""
 
