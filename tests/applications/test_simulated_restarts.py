@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from deployment_scenario import SHOP, Scenario, build, deploy
-from faulty_aether import ELECTION_SECONDS, LOGIN_FAILURE, Behavior, Count
+from faulty_aether import ELECTION_SECONDS, LOGIN_FAILURE, Count
 from simulation import Simulation
 
 from aether_infra.applications.jars import Blueprint, read_slice
@@ -120,19 +120,18 @@ def test_an_application_that_starts_while_a_node_is_away_survives_its_return(sim
 
 @pytest.mark.parametrize("can_load_before", [True, False])
 def test_the_migrations_of_a_failed_release_leave_the_old_version_safe(simulation, can_load_before):
-    """They run with the blueprint of the version that serves."""
+    """They run with the blueprint of the version that serves. Another migration then blocks the release."""
     scenario = Scenario(simulation, slices=1)
     if not can_load_before:
         restart(simulation, "node-3", can_load=False)
         simulation.sleep(4)
-    [(artifact, jar)] = build(SHOP, "2.0.0", 1, Behavior.FAILS).items()
+    [(artifact, jar)] = build(SHOP, "2.0.0", 1).items()
     blueprint = Blueprint(f"{SHOP}:2.0.0", {}, {"schema/V1__tables.sql": b""}).with_slices({artifact: 3})
-    outcome = scenario.run(lambda each: each.deploy(blueprint, [read_slice(jar, artifact)]))
-    assert outcome.startswith("failed")
+    scenario.cluster.schemas["database.other"] = "MIGRATING"
+    slices = [read_slice(jar, artifact)]
+    outcome = scenario.run(lambda each: each.deploy(blueprint, slices), timeout_seconds=30)
+    assert "another migration is in progress" in outcome
     assert scenario.cluster.migrations
-    if not scenario.cluster.runs_two_versions:  # The old version has stopped first.
-        scenario.cluster.stops.clear()
-        simulation.outages.clear()
     restart(simulation, "node-3", can_load=False)
     simulation.sleep(10)
     assert_others_serve(scenario)

@@ -29,6 +29,7 @@ from aether_infra.applications.packaging.package import EMPTY_JAR
 from aether_infra.applications.renaming import original_jar
 from aether_infra.cli import app_backup
 from aether_infra.cli.main import run
+from aether_infra.cluster.protocol import BUILD_MARK
 from aether_infra.errors import ConfigError
 
 SHOP, BLOG = "org.example:shop", "org.example:blog"
@@ -141,6 +142,26 @@ def test_a_new_cluster_gets_all_applications_and_their_rollback_targets(old, new
     assert new.record == restored
     assert new.app("rollback", "shop") == 0
     assert new.running == {first, blog}
+
+
+def test_a_backup_has_the_users_own_versions_and_jars(old, new, capsys):
+    first, second = old.deploy(code="first"), build_jar(SLICE, "second")
+    Path("slice.jar").write_bytes(second)
+    assert old.app("deploy", "slice.jar", "blueprint.jar") == 0
+    assert BUILD_MARK in str(old.record)
+    assert old.app("list") == 0
+    old.back_up()
+    assert BUILD_MARK not in (COPY / "desired").read_text("utf-8")
+    assert (COPY / repository_path(SLICE)).read_bytes() == second
+
+    before = old.record
+    assert old.app("restore", FILE, "--yes") == 0
+    assert old.record == before
+    assert new.app("restore", FILE) == 0
+    assert new.running == {second}
+    assert new.app("rollback", "shop") == 0
+    assert new.running == {first}
+    assert BUILD_MARK not in "".join(capsys.readouterr())
 
 
 FORMS = [
