@@ -14,19 +14,19 @@ final class StoppedRoutes implements Callable<Map<String, Number>> {
     private final HttpRouteRegistry registry = HttpRouteRegistry.httpRouteRegistry();
 
     public Map<String, Number> call() {
-        publish(1, "/kept/", "/dropped/");
-        publish(2, "/kept/");
+        publish(1, "ROLE:admin", "/kept/", "/dropped/");
+        publish(2, "AUTHENTICATED", "/kept/");
         registry.onNodeRoutesRemove(new ValueRemove<>(new KVCommand.Remove<>(key(1)), Option.none()));
-        return Map.of("kept", count("/kept/"), "dropped", count("/dropped/"));
+        return Map.of("kept", count("/kept/", "AUTHENTICATED"), "dropped", count("/dropped/", "ROLE:admin"));
     }
 
-    private void publish(int version, String... paths) {
-        var routes = List.of(paths).stream().map(path -> RouteEntry.activeRoute("GET", path, "get", "PUBLIC")).toList();
+    private void publish(int version, String policy, String... paths) {
+        var routes = List.of(paths).stream().map(path -> RouteEntry.activeRoute("GET", path, "get", policy)).toList();
         registry.onNodeRoutesPut(new ValuePut<>(new KVCommand.Put<>(key(version), new NodeRoutesValue(routes)), Option.none()));
     }
 
-    private int count(String path) {
-        return registry.findRoute("GET", path).isPresent() ? 1 : 0;
+    private int count(String path, String policy) {
+        return registry.findRoute("GET", path).filter(route -> route.security().equals(policy)).isPresent() ? 1 : 0;
     }
 
     private static NodeRoutesKey key(int version) {

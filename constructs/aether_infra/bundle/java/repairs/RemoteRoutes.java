@@ -12,6 +12,7 @@ import org.pragmatica.aether.http.HttpRouteRegistry$1httpRouteRegistry;
 import org.pragmatica.aether.http.HttpRouteRegistry.RouteInfo;
 import org.pragmatica.aether.slice.kvstore.AetherKey.NodeRoutesKey;
 import org.pragmatica.aether.slice.kvstore.AetherValue.NodeRoutesValue;
+import org.pragmatica.aether.slice.kvstore.AetherValue.NodeRoutesValue.RouteEntry;
 import org.pragmatica.cluster.state.kvstore.KVCommand;
 import org.pragmatica.cluster.state.kvstore.KVStoreNotification.ValuePut;
 import org.pragmatica.cluster.state.kvstore.KVStoreNotification.ValueRemove;
@@ -55,13 +56,37 @@ public final class RemoteRoutes {
                 remaining.put(prefix, route);
             }
         });
+        remaining.replaceAll((_, route) -> updatePolicy(route));
         return remaining;
     }
 
+    /** Aether keeps the first policy of a route for as long as the route exists, which is now longer than its version. */
+    private static RouteInfo updatePolicy(RouteInfo route) {
+        String policy = route.security();
+        for (NodeRoutesValue slice : PUBLISHED.values()) {
+            RouteEntry entry = find(slice, route);
+            if (entry == null) {
+                continue;
+            }
+            if (entry.security().equals(route.security())) {
+                return route;
+            }
+            policy = entry.security();
+        }
+        return new RouteInfo(route.httpMethod(), route.pathPrefix(), route.nodes(), policy);
+    }
+
     private static boolean isPublished(NodeId node, RouteInfo route) {
-        return PUBLISHED.entrySet().stream()
-            .filter(slice -> slice.getKey().nodeId().equals(node))
-            .flatMap(slice -> slice.getValue().routes().stream())
-            .anyMatch(each -> each.httpMethod().equals(route.httpMethod()) && each.pathPrefix().equals(route.pathPrefix()));
+        return PUBLISHED.entrySet().stream().anyMatch(slice -> slice.getKey().nodeId().equals(node) && find(slice.getValue(), route) != null);
+    }
+
+    /** Returns the first entry of a slice for a route, or null if it has none. */
+    private static RouteEntry find(NodeRoutesValue slice, RouteInfo route) {
+        for (RouteEntry each : slice.routes()) {
+            if (each.httpMethod().equals(route.httpMethod()) && each.pathPrefix().equals(route.pathPrefix())) {
+                return each;
+            }
+        }
+        return null;
     }
 }
