@@ -88,6 +88,7 @@ REPAIRS = {
     "an earlier node is next": ('flags="$flags a.stuck"', False),
     "a later node is waiting": ('flags="$flags c.stuck"', True),
     "this node is overloaded": ('flags="$flags 127.0.0.1.overloaded"', False),
+    "another node rejects requests": ('flags="$flags c.shedding"', False),
     "another node is blocked by requests": ('flags="$flags c.application-port"', False),
     "a deployment hangs too": ("locks=held", True),
     "it has just had its turn": ('seq 1 >"$TMP/write-repairs"', False),

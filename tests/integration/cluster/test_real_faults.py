@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
 ALERTS = {
     "hung-data": "AetherStorageHung",
     "full-tmp": "AetherTmpFull",
-    "overload-promise": "AetherApplicationPortBlocked",
+    "overload-promise": "AetherSheddingLoad",
     "no-dns": "AetherDnsFailing",
 }
 RELOAD_FAILURES = 5

@@ -22,6 +22,13 @@ public final class Admission {
     static final long SECOND = 1000 * MILLISECOND;
     /** How long a request waits at the entrance, or for an overloaded route. */
     static final long SHORT_WAIT = 250 * MILLISECOND;
+    /** A route whose requests wait longer may be overloaded. */
+    private static final long LONG_WAIT = 3 * SECOND;
+    /** A new JVM falls behind an ordinary load, and catches up once it has compiled the path of a request. */
+    private static final long LONG_WAIT_WHILE_COLD = 8 * SECOND;
+    /** The warm-up ends so long after the first responses. */
+    private static final long WARM_UP = 20 * SECOND;
+    private static final int FIRST_RESPONSES = 100;
     private static final long TICK = 10 * MILLISECOND;
 
     /**
@@ -40,6 +47,8 @@ public final class Admission {
     private final Map<Object, Route> routes = new HashMap<>();
     private final Set<Route> waitingRoutes = new LinkedHashSet<>();
     private long nextCpuCheck;
+    private long responses;
+    private long warmAt;
 
     public Admission(Limits limits, LongSupplier clock, BooleanSupplier isCpuBusy) {
         this.limits = limits;
@@ -48,13 +57,15 @@ public final class Admission {
         this.nextCpuCheck = clock.getAsLong();
     }
 
-    /** Returns true if the caller must run the handler itself, which it offers with `canRunHere`. */
-    public synchronized boolean arrive(Ticket ticket, Object routeName, boolean canRunHere) {
+    /** Returns true if the caller must run the handler itself, which an event loop does unless it is behind. */
+    public synchronized boolean arrive(Ticket ticket, Object routeName, boolean isLoopBehind) {
         long now = clock.getAsLong();
         ticket.arrivedAt = now;
         ticket.route = routes.computeIfAbsent(routeName, _ -> new Route(limits.processors(), now));
         forgetUnanswered(now);
-        if (canRunHere && entrance.isEmpty() && hasPlace() && ticket.route.isClear(now)) {
+        if (isLoopBehind) {
+            ticket.route.yieldToEventLoop(now);
+        } else if (entrance.isEmpty() && hasPlace() && ticket.route.isClear(now)) {
             admitted.add(ticket);
             ticket.route.begin(ticket, now);
             return true;
@@ -73,6 +84,9 @@ public final class Admission {
     public synchronized void finish(Ticket ticket, boolean isSuccess) {
         long now = clock.getAsLong();
         if (admitted.remove(ticket)) {
+            if (++responses == FIRST_RESPONSES) {
+                warmAt = now + WARM_UP;
+            }
             ticket.route.finish(ticket, isSuccess, now);
             advance(now);
         }
@@ -109,9 +123,10 @@ public final class Admission {
         while (entrance.longestWait(now) > SHORT_WAIT) {
             reject(entrance.takeOldest());
         }
+        boolean isCold = responses < FIRST_RESPONSES || now - warmAt < 0;
         for (Route route : waitingRoutes) {
             route.startWaiting(now);
-            route.shed(now, this::reject);
+            route.shed(isCold ? LONG_WAIT_WHILE_COLD : LONG_WAIT, now, this::reject);
         }
         waitingRoutes.removeIf(route -> route.line.isEmpty());
     }
@@ -147,7 +162,9 @@ public final class Admission {
             if (total <= limits.maxBytes()) {
                 return;
             }
-            reject(largest.takeNewest());
+            Ticket newest = largest.takeNewest();
+            newest.route.noteOverflow();
+            reject(newest);
         }
     }
 

@@ -17,6 +17,8 @@ final class Backlog {
     /** The requests that a failed experiment has delayed get so long to start. */
     private static final long CATCH_UP = 2 * SECOND;
     private static final int RESPONSES_PER_REVIEW = 10;
+    /** Ending a limit in a flood lets all waiting requests in, so a short stall must not end it. */
+    private static final int MAX_ODD_RATES = 3;
 
     private Trend trend;
     /** Null while there is no limit. */
@@ -71,6 +73,7 @@ final class Backlog {
         private long reviewedAt;
         private int responses;
         private boolean wasReached;
+        private int oddRates;
 
         Limit(long target, double rate, long now) {
             this.target = target;
@@ -100,8 +103,14 @@ final class Backlog {
             if (now - reviewedAt < Math.max(target, RESPONSES_PER_REVIEW / firstRate * SECOND)) {
                 return true;
             }
-            rate = (double) responses * SECOND / (now - reviewedAt);
-            boolean isRight = wasReached && rate > firstRate / 2 && (hasHelped || rate < firstRate * 2);
+            double measured = (double) responses * SECOND / (now - reviewedAt);
+            if (measured > firstRate / 2 && (hasHelped || measured < firstRate * 3)) {
+                rate = measured;
+                oddRates = 0;
+            } else {
+                oddRates++;
+            }
+            boolean isRight = wasReached && oddRates < MAX_ODD_RATES;
             reviewedAt = now;
             responses = 0;
             wasReached = false;

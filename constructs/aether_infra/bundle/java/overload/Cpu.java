@@ -7,14 +7,19 @@ import java.nio.charset.StandardCharsets;
 
 /** Asks Linux whether this process lacks CPU time. Utilization cannot tell, because a container may get less than its limit. */
 public final class Cpu {
+    private static final File THREADS = new File("/proc/self/task");
     /** The state follows the thread's id and its name of at most 15 bytes: see proc_pid_stat(5). */
     private static final int START_OF_STAT = 32;
 
     /** Whether more threads are runnable than the processors can run, besides the caller. False on other systems. */
     public static boolean isBusy() {
-        File[] threads = new File("/proc/self/task").listFiles();
+        File[] threads = THREADS.listFiles();
+        if (threads == null) {
+            // On Linux, a flood of connections has used up the file descriptors.
+            return THREADS.exists();
+        }
         int missing = Runtime.getRuntime().availableProcessors() + 3;
-        for (int i = 0; threads != null && i < threads.length && missing > 0; i++) {
+        for (int i = 0; i < threads.length && missing > 0; i++) {
             missing -= isRunnable(threads[i]) ? 1 : 0;
         }
         return missing == 0;

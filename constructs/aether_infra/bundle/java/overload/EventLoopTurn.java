@@ -15,7 +15,7 @@ public final class EventLoopTurn {
     private long begunAt;
 
     /** Call it on the loop's thread. */
-    public static boolean isShort(Executor loop) {
+    public static boolean isLong(Executor loop) {
         EventLoopTurn turn = CURRENT.get();
         long now = System.nanoTime();
         if (!turn.hasBegun) {
@@ -24,6 +24,6 @@ public final class EventLoopTurn {
             // A loop runs its tasks after it has read from its sockets.
             loop.execute(() -> turn.hasBegun = false);
         }
-        return now - turn.begunAt < Admission.SHORT_WAIT;
+        return now - turn.begunAt > Admission.SHORT_WAIT;
     }
 }

@@ -13,11 +13,10 @@ import java.util.function.Consumer;
  * <p>A request waits only if starting it would not get more work done: while enough requests of its route compete for
  * the CPU, or while they queue inside the application (see {@link Backlog}). Requests that wait for I/O are not limited.
  *
- * <p>Waiting is harmless, so a burst is served whole. The route is overloaded only if its line is seconds long and
- * still grows. As in CoDel, requests then wait only briefly, until the route is idle or has rejected none for a while.
+ * <p>Waiting is harmless, so a burst is served whole. The route is overloaded only if its line is seconds long and it
+ * still falls behind. As in CoDel, requests then wait only briefly, until the route is idle or has rejected none for a while.
  */
 final class Route {
-    private static final long LONG_WAIT = 3 * SECOND;
     private static final long CALM = SECOND;
     /** Without overload, so many times more requests may compute, so that a few long ones do not block the short ones. */
     private static final int HEADROOM = 4;
@@ -31,23 +30,30 @@ final class Route {
     private final int fewestComputing;
     private int mostComputing;
     private long overloadedUntil;
+    private long yieldingUntil;
 
     private long sampledAt;
-    private int sampledLength;
-    /** The length of the line one to two seconds ago. */
-    private int earlierLength;
+    private int sampledUnfinished;
+    /** The waiting and running requests one to two seconds ago. */
+    private int earlierUnfinished;
 
     Route(int processors, long now) {
         backlog = new Backlog(now);
         fewestComputing = 2 * processors + 2;
         mostComputing = HEADROOM * fewestComputing;
         overloadedUntil = now;
+        yieldingUntil = now;
         sampledAt = now;
     }
 
     /** Whether a new request can start at once, and there is no sign of overload. */
     boolean isClear(long now) {
         return line.isEmpty() && !isOverloaded(now) && hasRoom(now);
+    }
+
+    /** An event loop that gets too little of the CPU cannot even reject the requests. */
+    void yieldToEventLoop(long now) {
+        yieldingUntil = now + CALM;
     }
 
     void begin(Ticket ticket, long now) {
@@ -77,19 +83,25 @@ final class Route {
         }
     }
 
-    void shed(long now, Consumer<Ticket> reject) {
+    void shed(long longWait, long now, Consumer<Ticket> reject) {
+        int unfinished = line.size() + running.size();
         if (now - sampledAt >= SECOND) {
-            earlierLength = sampledLength;
-            sampledLength = line.size();
+            earlierUnfinished = sampledUnfinished;
+            sampledUnfinished = unfinished;
             sampledAt = now;
         }
-        boolean fallsBehind = line.longestWait(now) > LONG_WAIT && line.size() > earlierLength;
+        boolean fallsBehind = line.longestWait(now) > longWait && unfinished > earlierUnfinished;
         if (isOverloaded(now) || fallsBehind && !backlog.isInDoubt(now)) {
             while (line.longestWait(now) > SHORT_WAIT) {
                 overloadedUntil = now + CALM;
                 reject.accept(line.takeOldest());
             }
         }
+    }
+
+    /** A line that has no memory left cannot grow, although the route falls behind. */
+    void noteOverflow() {
+        earlierUnfinished = 0;
     }
 
     /** Java also calls a thread runnable while it blocks in native code, for example to read a file. */
@@ -108,7 +120,8 @@ final class Route {
     }
 
     private boolean hasRoom(long now) {
-        return backlog.admits(running.size(), now) && !areComputing(isOverloaded(now) ? fewestComputing : mostComputing);
+        boolean hasHeadroom = !isOverloaded(now) && now - yieldingUntil >= 0;
+        return backlog.admits(running.size(), now) && !areComputing(hasHeadroom ? mostComputing : fewestComputing);
     }
 
     private boolean areComputing(int count) {

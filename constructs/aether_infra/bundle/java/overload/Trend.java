@@ -10,9 +10,9 @@ import static repairs.overload.Admission.SECOND;
  * even the fastest one gets slower several times in a row, and ever more requests run.
  */
 final class Trend {
-    private static final long WINDOW = 200 * MILLISECOND;
+    private static final long WINDOW = 150 * MILLISECOND;
     private static final int MIN_SAMPLES = 4;
-    private static final long STEP = 150 * MILLISECOND;
+    private static final long STEP = 100 * MILLISECOND;
     private static final long LONGEST_STEP = 10 * SECOND;
     private static final int MIN_STEPS = 3;
 

@@ -16,6 +16,7 @@ import io.netty.handler.codec.http.HttpVersion;
 import io.netty.handler.codec.http.TooLongHttpHeaderException;
 import io.netty.handler.codec.http.TooLongHttpLineException;
 import java.io.File;
+import java.net.SocketException;
 import java.nio.file.Path;
 import org.pragmatica.http.HttpMethod;
 import org.pragmatica.http.server.NettyHttpServer.HttpServerInitializer;
@@ -97,6 +98,16 @@ public final class Connections {
                 keepEncodedSlashes(request);
             }
             context.fireChannelRead(message);
+        }
+
+        /** Aether logs a stack trace for each reset connection. When clients give up on a busy node, that keeps it busy. */
+        @Override
+        public void exceptionCaught(ChannelHandlerContext context, Throwable error) {
+            if (error instanceof SocketException) {
+                context.close();
+            } else {
+                context.fireExceptionCaught(error);
+            }
         }
 
         private static HttpResponseStatus findFault(HttpRequest request) {

@@ -38,7 +38,7 @@ final class Shedding {
     /** Runs the handler now, later or never. Call it on the connection's event loop. */
     static void submit(Object route, RequestContext request, NettyResponseWriter response, Consumer<ResponseWriter> handler) {
         var exchange = new Exchange(request, response, handler);
-        if (ADMISSION.arrive(exchange, route, EventLoopTurn.isShort(exchange.loop))) {
+        if (ADMISSION.arrive(exchange, route, EventLoopTurn.isLong(exchange.loop))) {
             exchange.tasks.runHere(exchange::handle);
         }
     }
@@ -104,7 +104,7 @@ final class Shedding {
         /** The request gives up its place first, so that its client's next request finds it free. */
         @Override
         public void write(HttpStatus status, byte[] body, ContentType type) {
-            ADMISSION.finish(this, status.code() < CLIENT_ERROR);
+            ADMISSION.finish(this, Statuses.findExactCode(status.code()) < CLIENT_ERROR);
             response.write(status, body, type);
         }
     }

@@ -29,7 +29,7 @@ lacks_instance() {
     [ -n "$inactive" ] && [ "$can_repair" = yes ] && [ "$is_needed" = no ] && [ "$state" = connected ]
 }
 is_overloaded() { # host
-    has_flag "$1" overloaded || has_flag "$1" application-port
+    has_flag "$1" overloaded || has_flag "$1" shedding || has_flag "$1" application-port
 }
 # Under overload, writes and starts are only slow, and a restart would leave the load to fewer nodes.
 needs_repair() {
