@@ -31,6 +31,8 @@ listen nodes
   timeout server {request_seconds}s
   option httpchk GET {path}
   http-check expect status {matcher}
+  # HAProxy would close an idle connection with a reset, for which Aether logs an error.
+  default-server pool-purge-delay 1h
   default-server check port {port} inter {interval}s rise {healthy_threshold} fall {unhealthy_threshold}
 """
 

@@ -25,6 +25,8 @@ class Request:
 
     sent_at: float
     status: int | None = None
+    seconds: float = 0
+    """How long it has taken, once it has a status."""
 
     @property
     def has_failed(self) -> bool:
@@ -59,9 +61,11 @@ async def _exchange(path: str, idle: list[Connection]) -> int:
 async def _send(path: str, request: Request, idle: list[Connection]) -> None:
     try:
         async with asyncio.timeout(TIMEOUT_SECONDS):
-            request.status = await _exchange(path, idle)
+            status = await _exchange(path, idle)
     except (TimeoutError, ConnectionError, asyncio.IncompleteReadError):
-        request.status = 0
+        status = 0
+    request.seconds = time.monotonic() - request.sent_at
+    request.status = status
 
 
 @contextmanager
@@ -74,9 +78,9 @@ def open_loop(path: str | Iterator[str], rate: float, requests: list[Request]) -
         due = time.monotonic()
         idle: list[Connection] = []
         async with asyncio.TaskGroup() as tasks:
-            while not stopped.is_set():
+            while not stopped.is_set() and (next_path := next(paths, None)):
                 requests.append(Request(time.monotonic()))
-                tasks.create_task(_send(next(paths), requests[-1], idle))
+                tasks.create_task(_send(next_path, requests[-1], idle))
                 due += 1 / rate
                 await asyncio.sleep(due - time.monotonic())
         for _, writer in idle:
