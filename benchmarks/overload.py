@@ -138,7 +138,7 @@ def main() -> None:
                 for name, setup in setups.items()
             }
         )
-        benchmark.call_both("start_balancer", check=benchmark.clusters[OURS]("read_health_check"))
+        benchmark.call_both("start_balancer")
         print_header(*COLUMNS)
         parts: dict[str, Callable[[], None]] = {
             "cold": benchmark.run_cold,

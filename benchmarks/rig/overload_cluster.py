@@ -86,16 +86,12 @@ class OverloadCluster(BenchmarkCluster):
         program = ["env", f"PYTHONPATH={checkout}/constructs", sys.executable, "-m", "aether_infra.cli"]
         try_cli(self.nodes[0], "app", "deploy", *files, program=program).check_returncode()
 
-    def read_health_check(self) -> dict[str, Any]:
-        """The stack of a release has none in its file, so the control gets ours."""
-        return self.health_check
-
-    def start_balancer(self, check: dict[str, Any]) -> None:
+    def start_balancer(self) -> None:
         """Start the load balancer, and wait until it uses all nodes."""
         _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
         self.options.limit = NODE_SECONDS
-        self.balancer = Balancer(self.nodes, check)
+        self.balancer = Balancer(self.nodes, self.health_check)
         self.balancer.follow()
         self.wait_for("all nodes serve", lambda: all(node.serves("") for node in self.nodes))
         self.wait_for("all nodes are in the load balancer", self._is_complete)
