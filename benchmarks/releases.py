@@ -28,7 +28,7 @@ WARM_UP_CHANGES = len(ROUND)
 """The first releases also have one-time costs of about 20 MB, such as the classes that Aether loads."""
 MAX_FAILURES = 1 / 10_000
 MAX_TIME_RATIO = 0.75
-MARGIN_SECONDS = 3
+MARGIN_SECONDS = 2
 """In a comparison, a cluster gets traffic for this long before and after each of its updates."""
 ERRORS = ("repeated requests", "lost events", "repeated events", "requests with two versions")
 COLUMNS = (
