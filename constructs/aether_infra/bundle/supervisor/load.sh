@@ -10,7 +10,7 @@ load() { # scripts
         . "$SUPERVISOR/$loaded_script"
     done
 }
-# A supervisor loads only the scripts that its node needs. Ask before you call a function that it may lack.
+# Returns 0 if the script is loaded. A supervisor loads only what its node needs, so check before an optional call.
 includes() { # file name of a script
     case "$LOADED_SCRIPTS " in *"/$1 "*) ;; *) return 1 ;; esac
 }

@@ -16,15 +16,15 @@ now() {
 seconds_since() { # time
     echo $(($(now) - $1))
 }
-# Replaces the first line of a file. Readers never find it empty, and it needs no room while /tmp is full.
+# Overwrites the first line of a file in place, so readers never see an empty file, and a full /tmp does no harm.
 overwrite_file() { # file, line
     echo "$2" 1<>"$1"
 }
-# Tells the main process that this part is about to wait, and does not hang: see `supervise-parts.sh`.
+# Extends this part's watchdog before a wait, so that the part does not count as hung: see `supervise-parts.sh`.
 feed_watchdog() { # seconds
     if [ -n "$own_part" ]; then overwrite_file "/tmp/parts/$own_part.seconds" $(($1 + PART_TIMEOUT)); fi
 }
-# Unlike `sleep` alone, this lets a trap run at once.
+# Sleeps in the background, so that a signal's trap runs at once. A plain `sleep` would delay the trap.
 pause() { # seconds
     feed_watchdog "${1%.*}"
     sleep "$1" &

@@ -1,4 +1,4 @@
-# Print the blueprint `id` for lines `SLICE INSTANCES`. If `pinned` is set, Aether's scaler may not lower the counts.
+# Print the blueprint `id` for lines `SLICE INSTANCES`. If `pinned` is set, the autoscaler may not lower the counts.
 
 function print_slice(slice, instances) {
     print "[[slices]]\nartifact = \"" slice "\"\ninstances = " instances

@@ -1,7 +1,7 @@
 # Print each key of `AETHER_API_KEYS` once, as `KEY:NAME:ROLES:ROLE;`. In the input, all but KEY are optional.
 #
-# Aether would make a key without a ROLE an administrator, so it gets VIEWER. With `-v only_role=ROLE`, every key gets
-# that role. As on a node, the last entry for a key wins.
+# Aether would make a key without a ROLE an administrator, so such a key gets VIEWER. With `-v only_role=ROLE`, every
+# key gets that role. As in Aether, the last entry for a key wins.
 
 function trim(text) {
     gsub(/^[ \t\r\n]+|[ \t\r\n]+$/, "", text)

@@ -1,7 +1,7 @@
 # Merge the API keys of all variables into the one list that the node reads: see `cluster/api_keys.py`.
 #
-# The node key is derived from the cluster's secret. It changes nothing, but unlike the client key it reads the record
-# and the JARs: see `java/repairs/Viewers.java`. Only a node with the repairs has it.
+# The node key is derived from the cluster's secret, and exists only on a node with the repairs. It is read-only, but
+# unlike the client key it may read the record and the JARs: see `java/repairs/Viewers.java`.
 #
 # Reads: AETHER_API_KEY AETHER_API_KEYS AETHER_CLIENT_KEY AETHER_CLUSTER_SECRET NODE_KEY_NAME REPAIRS SUPERVISOR
 #   node_key

@@ -32,7 +32,7 @@ function read_between_strings(text,    tokens, count, i) {
 BEGIN { RS = "\001" }
 { document = document $0 }
 END {
-    # Without escaped backslashes and quotes, every second part between quotes is a string.
+    # Once escaped backslashes and quotes are replaced, splitting at the quotes makes every second part a string.
     gsub(/\\\\/, "\\u005c", document)
     gsub(/\\"/, "\\u0022", document)
     count = split(document, parts, "\"")

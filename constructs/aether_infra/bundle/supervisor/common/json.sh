@@ -18,7 +18,7 @@ json_get() {
 json_fields() { # key of the list, name of a field, name of another
     json_rows | awk -v list="$1" -v first="$2" -v second="$3" -f "$SUPERVISOR/common/select-fields.awk"
 }
-# Searching the text first only saves processes: a value can contain the same text as a key.
+# Returns 0 if a key of the object has the prefix. `case` only saves processes: it also matches text in a value.
 has_json_key() { # object, start of a key
     case $1 in *"\"$2"*) printf %s "$1" | json_rows | grep -q "^$2" ;; *) return 1 ;; esac
 }

@@ -5,7 +5,7 @@
 # Reads: API_CONFIG API_CONFIG_OVERRIDES KEY_LOCK MAX_LOCK_SECONDS SUPERVISOR last_locks locks overrides
 # Sets: expired_locks last_locks locks overrides
 
-# Sets `overrides`, `locks` and `expired_locks`. Locks expire when none has changed for the time that their values state.
+# Sets `overrides`, `locks` and `expired_locks`. The locks expire once none of them has changed for its LIFETIME.
 read_overrides() {
     overrides=$(get 127.0.0.1 "$API_CONFIG_OVERRIDES") || return
     overrides=$(printf %s "$overrides" | json_rows) || return

@@ -7,7 +7,7 @@
 # Sets: HTTP_ERROR TIMED_OUT WGET_KEY_FILE core core_peers earlier is_core later later_count leader members others
 #   own_host position voter_hosts
 
-# The exit status of wget for an error response, and the lowest of any `timeout`.
+# wget exits with HTTP_ERROR after an error response. `timeout` exits with TIMED_OUT or more if it ends a command.
 HTTP_ERROR=8
 TIMED_OUT=124
 
@@ -21,7 +21,7 @@ resolve_host() { # name
     feed_watchdog "$REQUEST_TIMEOUT"
     timeout "$REQUEST_TIMEOUT" getent ahostsv4 "$1" 2>/dev/null
 }
-# Sets `target_host` to a host, or to its last known address while DNS fails: see `find-problems.sh`.
+# Sets `target_host` to the host's name, or to its last known address while DNS fails: see `find-problems.sh`.
 choose_address() { # host
     target_host=$1
     [ -e /tmp/health/dns ] && [ -e /tmp/addresses ] || return
@@ -29,8 +29,8 @@ choose_address() { # host
         if [ "$known_host" = "$1" ]; then target_host=${known_address:-$1}; fi
     done </tmp/addresses
 }
-# Reads with a key that cannot change anything. During an update or a change of the secret, a peer can reject that key,
-# and only then gets the operator key. The exit status of wget is the same for every error response.
+# Sends a GET request with a read-only key. A peer can reject that key during an update or a change of the secret, and
+# only then gets the operator key. wget has one exit status for all HTTP errors, so a second request looks for the 403.
 get() { # host, path, optional timeout, optional limit on silence
     choose_address "$1"
     set -- "${3:-$REQUEST_TIMEOUT}" ${4:+-T "$4" -t 1} "http://$target_host:$MANAGEMENT_PORT$2"
@@ -39,7 +39,7 @@ get() { # host, path, optional timeout, optional limit on silence
     [ "$read_result" = "$HTTP_ERROR" ] && WGETRC=$WGET_KEY_FILE request "$@" -S 2>&1 | grep -q ' 403 ' || return "$read_result"
     WGETRC=$WGET_KEY_FILE-operator request "$@" 2>/dev/null
 }
-# Starting processes is most of the supervisor's CPU time, so a round first checks whether anything has changed.
+# Gets several paths with one wget, as a cheap check for changes. Starting processes is most of our CPU time.
 get_all() { # paths on this node
     for own_path; do
         shift
@@ -57,7 +57,7 @@ write_key_files() {
 find_admin_key() {
     printf %s "$AETHER_API_KEYS" | tr ';' '\n' | grep -m 1 ':ADMIN$' | cut -d : -f 1
 }
-# Without an ADMIN key, nobody could deploy, and the keeper could not restore the applications.
+# Exits if a required key is missing. Without an ADMIN key, neither the CLI nor the keeper could deploy applications.
 require_keys() {
     if [ -z "$(find_admin_key)" ]; then
         log 'the node cannot start: AETHER_API_KEYS has no ADMIN key. A key without a role is a VIEWER, so write one as KEY:NAME:service:ADMIN'
@@ -130,7 +130,7 @@ count_live_voters() { # this node included, and retiring ones excluded
         for host in $voter_hosts; do is_live "$host" && echo "$host"; done | grep -c .
     fi
 }
-# Aether lets a node outside the peer list vote until the leader demotes it, so that node could form a second quorum.
+# Aether lets a node that is not in the peer list vote until the leader demotes it, which could form a second quorum.
 require_core_node() {
     if [ "$is_core" = yes ]; then return; fi
     log "the node cannot start: NODE_ID '$NODE_ID' is not in CLUSTER_PEERS, but it has the supervisor of a core node"

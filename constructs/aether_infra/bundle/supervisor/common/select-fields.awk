@@ -1,4 +1,4 @@
-# Print two fields, named `first` and `second`, of each object in the list `list` of some JSON rows.
+# Read JSON rows, and print the fields named `first` and `second` of each object in the list named `list`.
 
 function add_field(item, name, value) {
     is_item[item] = 1

@@ -5,7 +5,7 @@ BEGIN {
     depth = split(path, name, " ")
 }
 NF == depth + 1 {
-    # With "", numbers compare as strings.
+    # Appending "" makes awk compare numbers as strings.
     for (i = 1; i <= depth; i++) if (name[i] != "*" && name[i] "" != $i "") next
     print $NF
 }

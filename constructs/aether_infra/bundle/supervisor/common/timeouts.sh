@@ -1,6 +1,6 @@
 # The timeouts of the supervisor that no setting controls, in seconds. `docs/reference/timeouts.md` adds them up.
-# `worker-timeouts.sh` and `slot-timeouts.sh` have those that only some supervisors need, and
-# `cluster/protocol.py` those that the CLI shares.
+# The timeouts that only workers or slots need are in `worker-timeouts.sh` and `slot-timeouts.sh`. Those that the CLI
+# also uses are in `cluster/protocol.py`.
 #
 # Reads: AETHER_INFRA_DRAIN_CHECKS API_DROPS_ROUTES INTERVAL_SECONDS
 # Sets: ADMIN_REQUEST_TIMEOUT APPLICATION_TIMEOUT BUSY_TIMEOUT CUT_OFF_TIMEOUT DEAD_TIMEOUT
@@ -19,57 +19,58 @@
 DEAD_TIMEOUT=30
 BUSY_TIMEOUT=600
 ISOLATED_TIMEOUT=20
-# For each node's turn.
+# The core nodes restart one at a time, and each node waits this much longer than the node that restarts before it.
 LEADERLESS_TIMEOUT=60
 
-# How long another condition may last.
+# Other conditions
 
-# A new core node is isolated, and has not yet copied the cluster's state.
+# How long a new core node may be isolated before it restarts, if it has not yet copied the cluster's state.
 SYNCING_TIMEOUT=40
-# A new core node lacks an instance. It is then stuck, and should restart before it joins, while a rollout still waits.
+# How long a new core node may lack an instance. It should restart before JOIN_TIMEOUT, while a rollout still waits.
 STARTING_INSTANCE_TIMEOUT=80
-# The same, after the node has restarted for that reason.
+# Replaces STARTING_INSTANCE_TIMEOUT if the node has already restarted for a missing instance.
 STILL_LACKING_TIMEOUT=240
-# A node then joins without an application that runs nowhere, so that this does not block a rolling update.
+# After this time, a node joins without an application that runs nowhere, which would otherwise block a rolling update.
 JOIN_TIMEOUT=120
-# A core node needs a repair. It then leaves the load balancer, and restarts.
+# How long a core node shows that it needs a repair, before it leaves the load balancer and restarts.
 STUCK_TIMEOUT=15
-# A core node is then stuck.
+# How long writes may fail before a core node needs a repair.
 FAILING_WRITES_TIMEOUT=60
-# The same, after the node has restarted once for that reason.
+# Replaces FAILING_WRITES_TIMEOUT if the node has already restarted once for failing writes.
 STILL_FAILING_WRITES_TIMEOUT=150
-# These two count from when the node has left the load balancer. A node without any connection dials the others again.
+# How long a node that has lost the quorum is out of the load balancer before it restarts. DISCONNECTED_TIMEOUT applies
+# if Aether is not ready. A node without any connection dials the others again.
 LOST_QUORUM_TIMEOUT=20
 DISCONNECTED_TIMEOUT=10
-# A node cannot query its peers, and believes its own list of members. Aether drops a lost one after 20 s.
+# How long a node that cannot query its peers trusts its own member list. Aether drops a lost member after 20 s.
 UNOBSERVED_PEERS_TIMEOUT=25
-# A busy node may miss the first probes of its API.
+# How long the API must be unknown before only Aether's health checks count. A busy node may miss the first probes.
 UNKNOWN_API_TIMEOUT=60
-# An updated node reaches no other one, and blocks the rollout. Terraform gives up sooner.
+# How long an updated node that reaches no other node blocks the rollout. Terraform gives up sooner.
 CUT_OFF_TIMEOUT=3600
-# A node has joined, but is out of the load balancer. It then reports a problem.
+# How long a node that has joined may be out of the load balancer before it reports a problem.
 NOT_SERVING_TIMEOUT=15
-# A JAR in /tmp is closed. It is then removed.
+# How long a JAR in /tmp must be closed before the reporter removes it.
 UNUSED_JAR_TIMEOUT=30
-# A part of the supervisor works without waiting for anything. It then counts as hung.
+# How long a part of the supervisor may run without a call of `feed_watchdog` before it counts as hung.
 PART_TIMEOUT=30
 PART_START_TIMEOUT=50
 
 # Starting
 
-# Two nodes that dial each other at the same moment can lose their connection permanently. A node dials the others 0, 1, 3,
-# 7, 15 and 30 s after it is live, so the next node should be live in the last gap.
+# Two nodes that dial each other at the same moment can lose their connection permanently. A node dials the others 0, 1,
+# 3, 7, 15 and 30 s after it is live, so the next node should become live between the last two attempts.
 LIVE_STAGGER=20
-# From the time that a node is live until the next one launches Java, at most.
+# The longest time from when a node is live until the next node launches Java.
 START_STAGGER=12
-# From launch to launch, so that the second node is in the previous gap, and the third in the last.
+# The time between launches after a lost quorum. Node 2 is then live 7 to 15 s after node 1, and node 3 15 to 30 s.
 REFORM_STAGGER=9
 PREVIOUS_NODE_TIMEOUT=60
-# How long writes wait for a node that is starting, and makes no progress.
+# How long the supervisors postpone their writes for a starting node that makes no progress.
 QUIET_TIMEOUT=30
-# How long an added core node waits until the earlier ones serve.
+# How long an added core node waits for the nodes before it in the peer list to serve.
 EARLIER_NODES_TIMEOUT=300
-# How long the pods of a cluster that is down are ready, so that an update can reach the first one.
+# How long the pods of a cluster that is down report that they are ready, so that an update can reach the first pod.
 PASSING_UPDATE_TIMEOUT=30
 
 # Stopping
@@ -77,54 +78,54 @@ PASSING_UPDATE_TIMEOUT=30
 # The number of health checks after which every load balancer has noticed a change.
 DRAIN_CHECKS=3
 if [ -n "$AETHER_INFRA_DRAIN_CHECKS" ]; then DRAIN_CHECKS=$AETHER_INFRA_DRAIN_CHECKS; fi
-# Time for a drain to reach Java and its busy clients.
+# The time that Java and its busy clients need to notice a drain.
 DRAIN_MARGIN=2
-# Between SIGTERM and SIGKILL.
+# The time between SIGTERM and SIGKILL.
 KILL_TIMEOUT=30
-# A worker, or a node without a quorum, has nothing to finish, but its shutdown hangs while writes fail.
+# Replaces KILL_TIMEOUT on a worker or without a quorum: nothing is left to finish, and failing writes hang a shutdown.
 SHORT_KILL_TIMEOUT=8
-# Java's main thread has failed, and prints the causes.
+# How long Java may print the stack trace of its failed main thread before it is killed.
 STACK_TRACE_TIMEOUT=2
-# Time for the applications of one retiring node to move.
+# The time that the applications of one retiring node need to move to other nodes.
 RETIRE_STAGGER=30
 
 # Requests
 
 REQUEST_TIMEOUT=3
-# A node sometimes never reports the outcome of a write. The next round repeats it.
+# A node sometimes never reports the outcome of a write. The next round then repeats the write.
 WRITE_TIMEOUT=10
 # A node reads every JAR of a blueprint before it responds.
 ADMIN_REQUEST_TIMEOUT=60
-# The silence after which the transfer of a JAR has failed. 1.0.0-alpha sometimes never responds, and the keeper does
-# nothing else meanwhile.
+# The transfer of a JAR has failed after this long without data. Aether 1.0.0-alpha sometimes never responds, and the
+# keeper is blocked meanwhile.
 if [ -n "$API_DROPS_ROUTES" ]; then JAR_TIMEOUT=10; else JAR_TIMEOUT=60; fi
-# An upload gets this in addition, because the node responds only after it has passed the JAR on to its peers.
+# An upload gets this much more time, because the node responds only after it has passed the JAR on to its peers.
 UPLOAD_SECONDS_PER_MIB=2
-# For a download that keeps receiving data.
+# The limit for a whole download, even if it keeps receiving data.
 WHOLE_DOWNLOAD_TIMEOUT=180
-# For the health check of the application port.
+# The limit for the health check of the application port.
 APPLICATION_TIMEOUT=5
-# For a small file on /data.
+# The limit for reading or writing a small file on /data.
 DISK_TIMEOUT=10
 
 # Intervals
 
-# Between two checks of a node that has not joined yet, or whose applications are changing.
+# The time between two checks of a node that has not joined yet, or whose applications are changing.
 FAST_INTERVAL=2
-# Between two reads of the record during a deployment, and how many of them take FAST_INTERVAL.
+# The time between two reads of the record during a deployment, and the number of reads that fill FAST_INTERVAL.
 RECORD_POLL_INTERVAL=0.25
 RECORD_POLLS=8
-# Between two complete checks of applications that have not changed.
+# The time between two complete checks of applications that have not changed.
 FULL_ROUND_INTERVAL=120
-# Before the leader repeats an action or reports an application as stalled, and before a node retries a failed save.
+# The time before the leader repeats an action or reports a stalled application, and before a failed save is retried.
 RETRY_INTERVAL=20
-# Between two test writes, while they succeed.
+# The time between two test writes, while they succeed.
 PROBE_INTERVAL=60
 REPORT_INTERVAL=15
-# Between two reports of a node that has a problem, so that its end is soon known.
+# Replaces REPORT_INTERVAL while the node has a problem, so that the end of the problem is reported soon.
 PROBLEM_INTERVAL=5
 PROBLEM_LOG_INTERVAL=60
-# A garbage collection this soon after an upload can still count its buffers.
+# A garbage collection this soon after an upload can still count the upload's buffers as live data.
 HEAP_SETTLE_SECONDS=120
 HEAP_HOLD_SECONDS=300
 PART_CHECK_INTERVAL=5
@@ -132,10 +133,10 @@ PEER_LIST_INTERVAL=5
 
 # Standalone workers
 
-# A report is behind the record while nothing hinders its worker. The leader then names it.
+# How long a worker may be behind the record, although nothing hinders it, before the leader lists it as overdue.
 OVERDUE_TIMEOUT=180
-# Replaces that and FOLLOW_SECONDS while workers take turns to leave the load balancer. It also ends a turn that a worker
-# never gives back.
+# Replaces OVERDUE_TIMEOUT and FOLLOW_SECONDS while workers take turns to leave the load balancer. After this time, the
+# workers also ignore a turn that another worker has never ended.
 TURN_TIMEOUT=$((600 + 30 * INTERVAL_SECONDS))
 # The platform may list a worker for this long after it has stopped.
 STOPPED_WORKER_TIMEOUT=600

@@ -1,5 +1,5 @@
-# Collect `state` and `ran`, the generation, of each standalone worker from the rows of the core nodes' keys. Other
-# programs include this file.
+# Read the JSON rows of the dynamic configuration, and collect each standalone worker's `state` and the generation that
+# it last `ran`. Other programs include this file.
 
 function add_report(id, report,    words) {
     split(report, words, /[ ;]/)

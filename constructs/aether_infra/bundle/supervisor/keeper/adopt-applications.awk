@@ -1,7 +1,7 @@
-# Print the record of `generation`, in which the applications in `adopted` have their running versions.
+# Print a new record with the number `generation`, in which the applications in `adopted` have their running versions.
 #
-# Reads the rows of the old record, and the `have` facts. It drops our temporary blueprints, which never belong in the
-# record, although one that Aether Infra 0.6.0 has saved can list them.
+# Reads the rows of the old record, and the `have` facts. Drops our temporary blueprints, which never belong in a
+# record, although a record that Aether Infra 0.6.0 has saved can list them.
 
 function add_row(application, artifact, instances) {
     added = added ";current " application " " artifact " " instances " 0 - " artifact

@@ -1,5 +1,5 @@
 # Print `NAME RUNS IS_COMPLETE` for each application of the `want` and `run` facts, in a cluster of `nodes` core nodes.
-# The last two are 1 or 0: whether every slice has an active instance, and whether it has all of them.
+# RUNS says whether every slice has an active instance, and IS_COMPLETE whether all instances are active, as 1 or 0.
 
 function want_slice(name, slice) {
     owner[slice] = name

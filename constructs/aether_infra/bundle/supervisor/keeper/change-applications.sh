@@ -33,9 +33,9 @@ apply_stage() { # as for `send_stage`
     upload_jars "$1" "$2"
     send_stage "$@"
 }
-# The rollback of a blueprint that was applied twice restores the first one, instead of stopping the application
-# (`ClusterDeploymentManager.capturePreviousBlueprint`). Only the second pins the counts, so the next plan repeats both
-# if it is lost.
+# Applies the blueprint twice, so that a rollback restores the first copy instead of stopping the application
+# (`ClusterDeploymentManager.capturePreviousBlueprint`). Only the second copy pins the counts, so if that write is lost,
+# the next plan repeats both.
 reset_application() { # record, application
     apply_stage "$1" "$2" all '' && apply_stage "$1" "$2" all
 }
@@ -45,16 +45,16 @@ has_recorded_slices() { # record, application
 start_application() { # record, application, last stage or `all`, `have` facts
     has_blueprint "$4" "$2" || upload_jars "$1" "$2"
     if [ "$3" = all ] && [ -s "$APPLICATIONS/$(jar_path "$2")" ]; then
-        # The blueprint's JAR also has migrations and resources.
+        # Deploy the blueprint's JAR if it is saved, because only the JAR has the migrations and resources.
         post_json "$API_DEPLOY_BLUEPRINT" "{\"artifact\":\"$2\"}"
         deploy_status=$?
-        # Another tool may have changed the blueprint without its JAR. Then the record counts.
+        # Another tool may have changed the blueprint but not its JAR. The slices in the record then take precedence.
         case $1 in *";current $2 $2 0 0 - "*) ;; *) return "$deploy_status" ;; esac
         if has_recorded_slices "$1" "$2"; then return; fi
     fi
     apply_stage "$1" "$2" "$3"
 }
-# Only the deletion of a blueprint stops a slice, so it gets a temporary one.
+# Aether stops a slice only when its blueprint is deleted, so a slice without a blueprint gets a temporary one.
 evict_slice() { # slice
     eviction=${OWN_GROUP}evict:1.0.0
     echo "$1 1" | apply_blueprint "$eviction" && pause "$FAST_INTERVAL" && delete_blueprint "$eviction"
@@ -63,7 +63,7 @@ act_on_application() { # action, application or slice, detail, `have` facts
     case $1 in
     adopt) adopt_applications "$4" "$2" && mark_applied "$record" && { [ -z "$3" ] || delete_blueprint "$3"; } ;;
     delete)
-        # Where an update happens in place, the recorded version first takes its slices back, so that they keep serving.
+        # If Aether updates in place, the recorded version first takes its slices back, so that they keep serving.
         if [ -n "$3" ] && [ -n "$UPDATES_IN_PLACE" ]; then start_application "$record" "$3" all "$4"; fi
         delete_blueprint "$2"
         ;;

@@ -4,7 +4,6 @@
 #   record
 # Sets: connected_count have is_changing
 
-# Reads facts, and prints actions.
 plan_applications() { # `yes` if the record has been applied
     awk -v is_applied="$1" -v repairs="$REPAIRS" \
         -f "$SUPERVISOR/generated/protocol.awk" -f "$SUPERVISOR/keeper/artifacts.awk" \
@@ -15,7 +14,7 @@ check_applied() { # record; prints yes or no
     set -- "$1" "$(override "$KEY_APPLIED")"
     if [ "$2" = "$(generation_of "$1")" ] || { [ -z "$1" ] && [ -z "$2" ]; }; then echo yes; else echo no; fi
 }
-# The CLI was interrupted, and may have started a different JAR under the recorded coordinates.
+# Restores the recorded JARs. An interrupted CLI may have started a different JAR under the recorded coordinates.
 undo_replacement() { # record, application, `have` facts
     if [ -z "$API_WRITE_ONCE" ] && has_blueprint "$3" "$2"; then delete_blueprint "$2"; fi
     upload_jars "$1"
@@ -35,7 +34,7 @@ END
 }
 # Sets `is_changing` unless the applications have converged.
 converge_applications() { # the ids of the connected nodes
-    # A deployment that starts meanwhile shows in the locks, so they are read last.
+    # The locks are read last, so that they reveal a deployment that has started during the other reads.
     have=$(observe_blueprints) && slice_facts=$(observe_slices) && read_overrides || return
     [ -z "$locks" ] && [ "$(override "$KEY_DESIRED")" = "$record" ] || return
     is_changing=yes

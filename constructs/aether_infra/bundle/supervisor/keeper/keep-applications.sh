@@ -1,6 +1,6 @@
 # The keeper of a core node's applications. Every core node saves the record; the leader applies it.
 #
-# /tmp/kept  exists after the first round for a process
+# /tmp/kept  exists once the keeper has completed its first round for the current Java process
 #
 # Reads: API_BLUEPRINTS API_CONFIG API_CONFIG_OVERRIDES API_SLICES FAST_INTERVAL FULL_ROUND_INTERVAL INTERVAL_SECONDS
 #   KEY_CHECKED KEY_DESIRED KEY_EXPIRED KEY_LOCK KEY_NODE KEY_PROBE NODE_ID RECORD_POLLS RECORD_POLL_INTERVAL UNLOCKED
@@ -9,10 +9,10 @@
 # Sets: is_changing last_locks
 
 last_leader='' is_changing=no has_seen_lock=no
-# Aether lists this among its settings, so the CLI knows that it must wait for the first reports: see `ledger.py`.
+# Aether lists this variable among its settings, which tells the CLI to wait for the keepers' reports: see `ledger.py`.
 export AETHER_INFRA_KEEPER=true
 
-# Fails unless the holder can find out that it has lost its lock: see `lock.py`.
+# Deletes a lock only after writing KEY_EXPIRED, from which its holder learns that it has lost the lock: see `lock.py`.
 remove_expired_locks() {
     for lock_key in $expired_locks; do
         log "removing the expired lock of an interrupted deployment"
@@ -28,11 +28,11 @@ lead_applications() { # the ids of the connected nodes, their reports
         track_plan 'wait * for a quorum of the core nodes to report their saved applications'
     fi
 }
-# One round on a core node that is connected to its cluster. Sets `is_changing` if the next one should follow soon.
+# Runs one round on a core node that is connected to its cluster. Sets `is_changing` if the next round is due soon.
 keep_applications() { # the leader's id, the ids of the connected nodes
     is_changing=no
     if [ "$1" != "$last_leader" ]; then
-        # Nobody can renew a lock during an election, so its time starts again.
+        # Nobody can renew a lock during an election, so the lifetime of each lock starts again.
         last_leader=$1 last_locks=''
         forget_plans
     fi
@@ -54,7 +54,7 @@ keep_applications() { # the leader's id, the ids of the connected nodes
     if [ "$1" = "$NODE_ID" ]; then lead_applications "$2" "$reports"; fi
 }
 
-# Prints what a round depends on, without the test writes.
+# Prints the inputs of a round, without the keys of the test writes, which change all the time.
 read_keeper_inputs() {
     response=$(get_all "$API_CONFIG_OVERRIDES" "$API_BLUEPRINTS" "$API_SLICES") || return
     read_record_copy
@@ -83,7 +83,7 @@ keep_node_applications() {
     done
 }
 
-# A deployment ends the pause, because the CLI waits for the nodes to save its record.
+# Pauses until the next round, or until a deployment takes its lock, because the CLI waits for the nodes to save.
 pause_until_locked() {
     paused_seconds=$FAST_INTERVAL
     while pause "$FAST_INTERVAL" && [ "$paused_seconds" -lt "$INTERVAL_SECONDS" ]; do
@@ -92,7 +92,7 @@ pause_until_locked() {
         paused_seconds=$((paused_seconds + FAST_INTERVAL))
     done
 }
-# A whole round costs too much to repeat it this often.
+# Pauses until the record changes, for at most FAST_INTERVAL. A whole round would cost too much at this polling rate.
 pause_until_recorded() {
     polls=0
     while [ $((polls += 1)) -le "$RECORD_POLLS" ] && pause "$RECORD_POLL_INTERVAL"; do

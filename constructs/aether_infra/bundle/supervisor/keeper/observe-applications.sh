@@ -4,7 +4,7 @@
 #   NODE_ID SUPERVISOR core line overrides
 # Sets: line
 
-# Searching the text first only saves processes.
+# The `case` only saves processes when no instance can be starting.
 has_starting_instance() { # the list of slices
     case $1 in *LOAD* | *ACTIVAT*) ;; *) return 1 ;; esac
     printf %s "$1" | json_get 'slices * instances * state' | grep -qE '^(LOAD|ACTIVAT)'
@@ -31,7 +31,7 @@ observe_blueprint() { # id
     response=$(get 127.0.0.1 "$(route "$API_BLUEPRINT" "$1")") || return
     printf %s "$response" | json_fields slices artifact instances | while read -r line; do echo "have $1 $line"; done
 }
-# Prints the `want` and `previous` facts. In releases that lose routes to other nodes, every core node runs every slice.
+# Prints the `want` and `previous` facts. If Aether loses routes to other nodes, every core node runs every slice.
 wanted_slices() { # record
     record_rows "$1" | awk -v everywhere="${API_DROPS_ROUTES:+$core}" -f "$SUPERVISOR/keeper/wanted-slices.awk"
 }
@@ -40,7 +40,7 @@ assess_applications() {
     awk -v nodes="$CORE_MAX" \
         -f "$SUPERVISOR/keeper/artifacts.awk" -f "$SUPERVISOR/keeper/assess-applications.awk" | sort
 }
-# The cluster's record, or the saved one if that is newer or `overrides` is empty.
+# Prints the cluster's record, or the saved record if that is newer or `overrides` is empty.
 newest_record() { # the saved record
     set -- "$(override "$KEY_DESIRED")" "$1"
     if is_newer "$2" "$1"; then echo "$2"; else echo "$1"; fi

@@ -1,22 +1,22 @@
 # Print the actions that make the cluster's applications converge on the record, for the facts of `read-facts.awk`.
 #
 # `is_applied` is `yes` if the record has been applied, so that any other blueprint was deployed on purpose.
-# `repairs` is `on` if two versions can run side by side. An application waits only for blueprints that have its name
-# or slices.
+# `repairs` is `on` if two versions can run side by side. An application waits only for the blueprints that share its
+# name or one of its slices.
 #
 # Without the repairs, applying a blueprint arms Aether's all-or-nothing rollback until each slice has started another
 # instance. If a node then cannot load a slice, Aether stops the application on all nodes
-# (`ClusterDeploymentManager.rollbackBlueprintForArtifact`). So a running application gets its instances from `scale`, and
-# its blueprint again only once every core node runs it.
+# (`ClusterDeploymentManager.rollbackBlueprintForArtifact`). So `scale` adds the instances of a running application, and
+# its blueprint is applied again only once every core node runs the application.
 #
-#   adopt APPLICATION [OLD]        it was deployed with another tool: add it to the record, in place of an old id
-#   delete APPLICATION [RECORDED]  delete its blueprint; the recorded version of the application has one too. An
-#                                  application with a lost slice is deleted so that it can start again
+#   adopt APPLICATION [OLD]        another tool has deployed the application: add it to the record, in place of OLD
+#   delete APPLICATION [RECORDED]  delete its blueprint. RECORDED is the recorded version, if that has a blueprint too.
+#                                  An application with a lost slice is deleted so that it can start again
 #   start APPLICATION STAGE        start its slices up to a stage, or `all`
 #   reset APPLICATION STAGE        apply its blueprint again, because Aether has ignored it
-#   reset APPLICATION              the same while a slice runs on every node: the autoscaler has changed the counts, or
-#                                  another slice has no instance. See `reset_application`
-#   scale APPLICATION SLICE COUNT  ask for its missing instances. Aether does not replace one that has failed
+#   reset APPLICATION              apply its blueprint twice while a slice runs on every node, because the autoscaler
+#                                  has changed the counts, or another slice has no instance. See `reset_application`
+#   scale APPLICATION SLICE COUNT  request the missing instances, because Aether does not replace a failed instance
 #   evict SLICE                    stop a slice that belongs to no blueprint
 #   wait APPLICATION REASON        nothing can be done yet
 #   ignore APPLICATION             its blueprint is not in the record, but runs nothing
@@ -28,7 +28,7 @@ function keep_highest(values, key, value) {
     if (!(key in values) || value > values[key]) values[key] = value
 }
 
-# Two versions of a slice share one target. Rows without a target are stale, unless both versions have a blueprint.
+# Two versions of a slice share one target. An `other` fact, which has no target, is stale unless both have a blueprint.
 function add_other_versions(    application, blueprints, pair, parts) {
     for (application in has_blueprint) blueprints[without_version(application)]++
     for (pair in has) {
@@ -47,13 +47,13 @@ function inspect_blueprint(application, slice,    holder) {
     if (all[slice] && !((holder, slice) in has)) is_live[application] = 1
     if (!active[slice]) keep_lowest(pending, application, slice)
 }
-# After an interrupted release, the other version serves until the recorded one runs.
+# After an interrupted release, the unrecorded version keeps serving until the recorded version runs.
 function is_still_needed(application, current) {
     if (is_applied == "yes" || current == application || repairs != "on") return 0
     return is_down[current] && is_live[application] && !(application in pending)
 }
 function foreign_action(application, other,    is_leftover) {
-    # From 1.0-rc4 on, an update keeps the old blueprint, and the slices that only it has.
+    # From Aether 1.0-rc4 on, an update keeps the old blueprint, and the slices that only the old blueprint lists.
     is_leftover = is_previous[application] && other != "" && !is_down[other]
     if (is_applied != "yes" || index(application, OWN_GROUP) == 1) return "delete " application " " other
     if (!is_live[application] && is_overdue[application]) return "ignore " application
@@ -119,7 +119,7 @@ function has_converged(application) {
     return !(application in missing_stage || application in starting || application in lacking ||
         application in ignored_stage || application in raises || may_reset(application))
 }
-# The action for an application whose blueprint lacks some stages.
+# Returns the action for an application whose blueprint lacks some stages.
 function staged_action(application,    stage) {
     if (application in starting) {
         if (application in ignored_stage) return "reset " application " " ignored_stage[application]

@@ -1,4 +1,4 @@
-# Print `APPLICATION TIME` for each application of a plan: since when it has been in every plan, or else `time`.
+# Print `APPLICATION TIME` for each application of a plan. It has been in every plan since TIME, which starts as `time`.
 # Reads the previous output, a line `-`, and the plan.
 
 function print_once(application) {
@@ -9,6 +9,6 @@ $0 == "-" {
     is_plan = 1
     next
 }
-# A later time comes from another leader, whose clock is ahead.
+# Ignore a time in the future, which comes from another leader whose clock is ahead.
 !is_plan && $2 <= time { since[$1] = $2 }
 is_plan && NF { print_once($2) }

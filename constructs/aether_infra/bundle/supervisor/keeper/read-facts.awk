@@ -1,11 +1,11 @@
 # Read the facts from which `plan-applications.awk` plans, one per line.
 #
-#   want APPLICATION SLICE INSTANCES STAGE   the record has this slice; it starts after those of earlier stages
+#   want APPLICATION SLICE INSTANCES STAGE   the record has this slice, which starts after the slices of earlier stages
 #   previous APPLICATION                     the record has this version for a rollback
-#   have APPLICATION SLICE INSTANCES         a blueprint of the cluster has it
-#   run SLICE ACTIVE ALL TARGET MINIMUM      it has instances; ALL excludes those that are unloading
+#   have APPLICATION SLICE INSTANCES         a blueprint in the cluster has this slice
+#   run SLICE ACTIVE ALL TARGET MINIMUM      the slice has instances; ALL excludes those that are unloading
 #   lost SLICE                               no instance runs, and Aether will not start one
-#   overdue APPLICATION                      it has been in every plan for a while
+#   overdue APPLICATION                      the application has been in every plan for RETRY_INTERVAL
 #   other SLICE ACTIVE ALL                   the same as `run`, for a version that has no target, as during a release
 #   nodes COUNT                              this many core nodes are connected
 

@@ -1,6 +1,6 @@
 # Print `SLICE INSTANCES` for the `want` facts of the application `id`, up to the stage `last`, or `all`.
-# Unless `repairs` is `on`, earlier stages leave one of the `nodes` connected core nodes to the last: see
-# `StopThenStart.plan` in `strategies.py`.
+# Unless `repairs` is `on`, the earlier stages leave one of the `nodes` connected core nodes free for the last stage:
+# see `StopThenStart.plan` in `strategies.py`.
 
 function select_slice(application, slice, instances, stage) {
     if (application != id) return

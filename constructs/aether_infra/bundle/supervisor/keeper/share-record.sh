@@ -11,8 +11,8 @@ REJECTED=/data/rejected-applications
 known_record=unread
 save_failed_at=0 save_problem=ok is_pruned=yes uploaded_by='' fetched_at=0 fetch_interval=$RETRY_INTERVAL
 
-# A node that receives a write while it starts never syncs (`RabiaEngine.advancePhase`), so its own keys can be
-# incomplete or old. Sets `newest` to the newest of a record and those of the peers. Fails unless a majority responds.
+# Sets `newest` to the newest of a record and the peers' records. Returns 1 unless a quorum responds. This node's own
+# keys can be incomplete or old, because a write during its start makes it skip the sync (`RabiaEngine.advancePhase`).
 find_newest_record() { # record
     newest=$1 counted_nodes=1
     for host in $others; do
@@ -28,11 +28,11 @@ is_newest() { # record
 is_unchanged() { # record; whether no deployment has started since it was read
     read_overrides && [ -z "$locks" ] && ! is_newer "$(override "$KEY_DESIRED")" "$1"
 }
-# Sets `record` to the cluster's record, after restoring it if this node has a newer one.
+# Sets `record` to the cluster's record, after restoring that from disk if this node has saved a newer one.
 restore_record() { # the saved record
     record=$(override "$KEY_DESIRED")
     if [ -z "$record" ] && [ -n "$(override "$KEY_APPLICATIONS")" ]; then
-        # Only nodes that write format 1 set that key. Their running blueprints are newer than any saved list.
+        # Only nodes that write format 1 set KEY_APPLICATIONS. Their running blueprints are newer than any saved list.
         have=$(observe_blueprints) || return
         adopt_applications "$have" "$(echo "$have" | cut -d ' ' -f 2 | tr '\n' ' ')" && mark_applied "$record"
     elif is_newer "$1" "$record"; then
@@ -41,7 +41,7 @@ restore_record() { # the saved record
         set_override "$KEY_DESIRED" "$newest" && record=$newest
     fi
 }
-# Sets `save_problem`, and `saved` if it succeeds.
+# Saves a record, at most once in RETRY_INTERVAL after a failure. Sets `save_problem`, and on success also `saved`.
 try_to_save() { # record
     [ "$(seconds_since "$save_failed_at")" -ge "$RETRY_INTERVAL" ] || return
     save_record "$1"
@@ -58,13 +58,13 @@ report_storage() { # the saved record, `ok` or why this node cannot save
     fi
     set_override "$KEY_NODE.$NODE_ID" "$report"
 }
-# Aether's API lists no addresses, and the CLI needs another node if its own stops.
+# The CLI needs another node's address if the node that it uses stops, and Aether's API lists no addresses.
 report_address() {
     own_address=$(resolve_host "$own_host" | head -n 1 | cut -d ' ' -f 1)
     if [ -n "$own_address" ]; then set_override "$KEY_ADDRESS.$NODE_ID" "$own_address" || true; fi
 }
-# The generation of files that somebody has copied onto a running node says nothing about their age. Only a cluster
-# without any deployment takes them. Otherwise they are kept for `app restore`, and the cluster's record is saved again.
+# Sets aside files that somebody has copied onto a running node, because their generation does not show their age. They
+# are kept for `app restore`, and the cluster's record is saved again. Only a cluster without deployments uses them.
 reject_copied_record() {
     [ "$known_record" != unread ] && [ -n "$saved" ] && [ "$saved" != "$known_record" ] || return 0
     [ -n "$locks" ] || [ -n "$(override "$KEY_DESIRED")" ] || return 0
@@ -75,17 +75,17 @@ reject_copied_record() {
     rm -f "$RECORD" "$APPLICATIONS/deployed"
     saved=''
 }
-# A disk that cannot be read looks empty, and its record must not count as copied once it is back.
+# An unreadable disk looks empty, so `known_record` is kept. Otherwise the record would count as copied when it returns.
 remember_saved_record() {
     if [ -n "$saved" ] || { [ "$known_record" = unread ] && [ "$storage" = ok ] && [ ! -e "$RECORD" ]; }; then
         known_record=$saved
     fi
 }
-# `protocol.py` describes the key. It precedes the first report, for which the CLI waits.
+# Writes the epoch, which `protocol.py` describes. It must precede the node's first report, for which the CLI waits.
 report_epoch() {
     [ -n "$(override "$KEY_EPOCH")" ] || write_override "$KEY_EPOCH" "$(now)"
 }
-# Sets `record`, and `saved` to the record on this node's disk.
+# Restores, saves and reports the record. Sets `record` to the cluster's record, and `saved` to the one on disk.
 exchange_record() {
     saved=$(read_saved_record) storage=ok
     reject_copied_record
@@ -105,7 +105,7 @@ maintain_jars() { # the saved record
     if [ "$uploaded_by" != "$java" ] && upload_jars "$1" && is_unchanged "$1"; then uploaded_by=$java; fi
     if [ "$is_pruned" = no ]; then prune_jars "$1"; fi
     is_pruned=yes
-    # A JAR from a remote repository is never found, so the interval grows.
+    # The interval doubles, because a JAR from a remote repository is never found on the nodes.
     if [ "$(seconds_since "$fetched_at")" -ge "$fetch_interval" ]; then
         fetch_missing_jars "$1"
         fetched_at=$(now) fetch_interval=$((2 * fetch_interval))
@@ -118,7 +118,7 @@ has_lagging_node() { # record, reports
     done
     return 1
 }
-# A node can miss a write, and then keeps an older generation.
+# Writes the record again if a node keeps reporting an older generation, because a node can miss a write.
 repeat_record() { # record, reports
     if ! has_lagging_node "$@"; then
         lagging_since=''
@@ -129,7 +129,7 @@ repeat_record() { # record, reports
         is_newest "$1" && write_override "$KEY_DESIRED" "$1"
     fi
 }
-# Whether a record is the newest one. A deployment is saved by a quorum, so any quorum includes a node that has it.
+# Returns 0 if a quorum has reported, and no node has a newer record. Some node of any quorum has the last deployment.
 is_settled() { # record, reports
     counted_nodes=0
     for reported in $(echo "$2" | cut -d ' ' -f 1); do
@@ -138,8 +138,8 @@ is_settled() { # record, reports
     done
     is_quorum "$counted_nodes" "$CORE_MAX"
 }
-# The cluster's repository keeps the copies of a JAR in memory, so a restart loses one of them.
-# Builds of one version share their coordinates, so only the JAR that the current record names may be uploaded.
+# Uploads the saved JARs, because the cluster's repository is in memory, and each restart loses one copy. Different
+# builds of one version share their coordinates, so only the build that the current record names is uploaded.
 upload_jars() { # record, optional application
     is_newest "$1" || return
     record_rows "$1" | {

@@ -5,7 +5,7 @@
 #   lost SLICE                                  all instances are listed as active, but each node reports that it lacks its own
 #   other SLICE ACTIVE ALL STATE                instead of `run`, for a version that has no target
 #
-# Aether 1.0.0-alpha lists wrong states, which are corrected as in `applications/instances.py`.
+# Aether 1.0.0-alpha lists wrong states, which this program corrects as `applications/instances.py` does.
 
 function add_instance(slice, instance, name, value) {
     instances[slice] = instance + 1
@@ -27,7 +27,7 @@ function latest_event(slice, instance) {
 function is_reported_inactive(slice, instance) {
     return index(report[node_of[slice, instance]], " " field[slice, "artifact"] " ")
 }
-# Once the events are gone, the report of the instance's node counts.
+# The latest event says whether an instance has started. If Aether has discarded the events, the node's report does.
 function has_started(slice, instance) {
     if (latest_event(slice, instance) != "") return latest_event(slice, instance) == "COMPLETED"
     return report[node_of[slice, instance]] != "" && !is_reported_inactive(slice, instance)
@@ -42,8 +42,8 @@ function true_state(slice, instance) {
     if (state[slice, instance] ~ /^(LOAD|ACTIVAT)/ && trusts_events(slice) && has_started(slice, instance)) return "ACTIVE"
     return state[slice, instance]
 }
-# A version that has stopped may remain listed, even as active. It then has the target of another version, or none,
-# which shows as no version and a minimum of 1.
+# A version that has stopped may remain listed, even as active. Its target then belongs to another version, or is
+# missing. Aether shows a missing target as an empty version with a minimum of 1.
 function has_stopped(slice,    parts) {
     if (field[slice, "version"] == "") return field[slice, "minInstances"] <= 1
     split(field[slice, "artifact"], parts, ":")

@@ -1,4 +1,4 @@
-# Print `APPLICATION REASON;...` for the `overdue` facts, and then the lines of a plan.
+# Print `APPLICATION REASON;...` for the overdue applications. Reads the `overdue` facts, and then the lines of a plan.
 
 function reason(action, application, line) {
     if (action == "wait") return "waits" substr(line, length("wait " application) + 1)

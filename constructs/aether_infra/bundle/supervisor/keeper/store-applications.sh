@@ -11,7 +11,7 @@ RECORD=$APPLICATIONS/desired
 DOWNLOAD=/tmp/download.jar
 UNLOCKED=/tmp/unlocked # is as old as the last round before a deployment
 
-# While /data hangs, every access fails at once instead, as on a broken disk.
+# While /data hangs, switches to an invalid path, so that every access fails at once, as on a broken disk.
 avoid_hung_disk() {
     if [ -e /tmp/health/data-hung ]; then APPLICATIONS=/dev/null/applications; else APPLICATIONS=/data/applications; fi
     RECORD=$APPLICATIONS/desired
@@ -23,7 +23,6 @@ compute_checksum() { # file
     feed_watchdog "$JAR_TIMEOUT"
     sha1sum "$1" 2>/dev/null | cut -d ' ' -f 1
 }
-# Downloads a JAR to $DOWNLOAD.
 get_jar() { # host, path in its repository
     get "$1" "/repository/$2" "$WHOLE_DOWNLOAD_TIMEOUT" "$JAR_TIMEOUT" >"$DOWNLOAD" && [ -s "$DOWNLOAD" ]
 }
@@ -49,13 +48,13 @@ read_saved_record() {
 is_writable() {
     { mkdir -p "$APPLICATIONS" && echo probe >"$APPLICATIONS/probe" && rm -f "$APPLICATIONS/probe"; } 2>/dev/null
 }
-# A download from a lost node would take its whole timeout. This node comes last: one that has lost a part of the file
-# never responds.
+# Sets `jar_sources` to the live nodes, because a download from a lost node would take its whole timeout. This node
+# comes last, because a node that has lost a part of the file never responds.
 find_jar_sources() {
     jar_sources="$(for host in $others; do if is_live "$host"; then echo "$host"; fi; done) 127.0.0.1"
 }
-# Downloads a JAR to a `.part` file. Returns 1 if no node has it, and 2 if it cannot be written. A JAR without a checksum
-# was deployed with another tool: that may have replaced the saved one, or taken it from a remote repository.
+# Downloads a JAR to a `.part` file. Returns 1 if no node has the JAR, and 2 if it cannot be written. A JAR without a
+# checksum was deployed by another tool, which may have replaced the saved JAR, or used a remote repository.
 fetch_jar() { # coordinates, checksum or -
     jar=$(jar_path "$1")
     saved_checksum=$(compute_checksum "$APPLICATIONS/$jar")
@@ -107,10 +106,10 @@ prune_jars() { # record
     retire_jars "$pruned_checksums" "$(for file in $kept; do compute_checksum "$file"; done)"
     find "$APPLICATIONS" -mindepth 1 -depth -type d -exec rmdir {} + 2>/dev/null
 }
-# A version that has failed to start is never in the record, so `prune_jars` does not know its JARs. They are those that
-# a deployment has added to /tmp, and that are not recorded. Fails while such a version may still run.
+# Retires the JARs of a version that has failed to start. Such a version is never in the record, so `prune_jars` misses
+# them: they are the unrecorded JARs that a deployment has added to /tmp. Returns 1 while the version may still run.
 retire_failed_jars() { # record
-    # Without its checksum, a slice that runs would look like one that has failed.
+    # If a recorded slice has no checksum, its JAR would look like that of a failed version, so nothing is retired.
     if record_rows "$1" | grep -qE '^current [^ ]+ [^ ]+ [1-9][0-9]* [0-9]+ - '; then return 0; fi
     added_checksums=$(find /tmp/aether-*.jar -newer "$UNLOCKED" -exec ls -i {} + 2>/dev/null | sort -un |
         while read -r _ file; do compute_checksum "$file"; done)

@@ -1,20 +1,20 @@
 # Move the clients of a node that leaves the load balancer to other nodes.
 #
-# A connection outlives the load balancer's choice of a node, and a stopping Aether responds to it with 500. So the
-# repair `drain` closes each connection after its next response. It also fails the health check of a node port.
+# A client keeps its connection after the node has left the load balancer, and a stopping Aether responds with 500. So
+# the repair `drain` closes each connection after its next response. The repair also fails a node port's health check.
 #
 # /tmp/stopping  exists once the container is about to stop. A pod's preStop hook creates it
-# /tmp/leaving   has the time since which a pod has stayed ready only for `ready_if`
+# /tmp/leaving   has the time since which `ready_if` has kept a pod ready although the pod is leaving
 # /tmp/draining  exists while the node moves its clients away
-# /tmp/drained   exists once the connections that are left are idle, and must be closed
+# /tmp/drained   exists once the remaining connections are idle, and must be closed
 #
 # Reads: DRAIN_CHECKS DRAIN_MARGIN INTERVAL_SECONDS
 # Sets: nothing
 
 drain_state=unused
 
-# kube-proxy drops the packets for a node port whose pod is not ready. Kubernetes and the load balancer need equally many
-# checks, so the load balancer gets a lead of one.
+# Returns 0 while a leaving pod must stay ready, because kube-proxy drops a node port's packets once the pod is not.
+# Kubernetes and the load balancer need equally many failed checks, so the load balancer gets a head start of one check.
 awaits_load_balancer() {
     [ -e /tmp/health/ready ] || return
     [ -s /tmp/leaving ] || now >/tmp/leaving || return
@@ -31,12 +31,12 @@ ready_if() { # function that says whether the pod should be ready, function that
     set_flag /tmp/leaving false
 }
 
-# A pod can be ready although it does not serve: see `must_stay_ready`.
+# Returns 0 if clients may stay connected. A pod can be ready although it does not serve: see `must_stay_ready`.
 wants_clients() {
     if [ -e /tmp/stopping ] || [ -e /tmp/leaving ]; then return 1; fi
     [ -e /tmp/health/serving ] || [ -e /tmp/health/ready ]
 }
-# The main process calls this every second. A node can begin to serve and stop between two calls.
+# The main process calls this function every second, so it can miss a node that serves briefly just before its stop.
 update_drain() {
     if wants_clients; then
         drain_state=serving
@@ -50,7 +50,7 @@ update_drain() {
         set_flag /tmp/drained true
     fi
 }
-# The last step before Java gets SIGTERM in a container that stops.
+# Waits for the clients to leave. In a container that stops, this is the last step before Java gets SIGTERM.
 drain_node() { # seconds that load balancers need to notice
     set_flag /tmp/stopping true
     update_drain

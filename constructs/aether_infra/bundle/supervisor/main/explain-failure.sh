@@ -6,7 +6,7 @@
 # Reads: STACK_TRACE_TIMEOUT java
 # Sets: nothing
 
-# Copies Java's standard error to the log. The JVM outlives its main thread, because Aether has started other threads.
+# Copies Java's standard error to the log. Kills Java if its main thread fails, as Aether's other threads keep it alive.
 relay_errors() {
     exec </tmp/stderr >&2
     while [ ! -e /tmp/health/serving ] && { IFS= read -r output || [ -n "$output" ]; }; do

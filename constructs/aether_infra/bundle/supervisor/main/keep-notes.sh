@@ -8,7 +8,7 @@ copy_notes() { # source directory, target directory
         if [ -e "$1$note" ]; then cp "$1$note" "$2"; else rm -f "$2$note"; fi
     done
 }
-# `timeout` would not do: it waits for its command, which no signal ends while a disk hangs.
+# Runs a command for at most DISK_TIMEOUT. `timeout` would wait for the command, which cannot exit while a disk hangs.
 within_disk_timeout() { # command
     sleep "$DISK_TIMEOUT" &
     disk_timer=$!

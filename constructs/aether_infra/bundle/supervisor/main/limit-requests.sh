@@ -9,17 +9,17 @@
 add_property() { # name, value or nothing
     if [ -n "$2" ]; then add_java_option "-Daether-infra.$1=$2"; fi
 }
-# Call it in the node's subshell.
+# Call this function in the subshell that becomes the node's process.
 add_limit_options() {
     add_property max-concurrent-requests "$AETHER_INFRA_MAX_CONCURRENT_REQUESTS"
     add_property request-timeout-seconds "$AETHER_INFRA_PROXY_TIMEOUT_SECONDS"
 }
-# The file stays as it is once the watcher has stopped, so the node also serves while its container drains.
+# Only the watcher updates /tmp/rejecting, and it stops before the container drains, so a draining node still serves.
 accept_requests_if() { # command
     if [ -n "$AETHER_INFRA_MAX_CONCURRENT_REQUESTS" ]; then set_flag /tmp/rejecting fails "$@"; fi
 }
-# A node that has left the load balancer gets requests until that notices. A voter may get them for longer, if it only
-# lacks one application: see `must_stay_ready`.
+# Returns 0 if the node should accept requests. They keep arriving until the load balancer notices that the node has
+# left. A voter that only lacks one application may get them for longer: see `must_stay_ready`.
 can_respond() {
     if [ "$should_serve" = yes ]; then return; fi
     [ "$has_joined" = yes ] && [ "$state" != dead ] && [ "$is_suspended" != yes ] || return

@@ -1,6 +1,6 @@
 # Start Java with the agent that keeps the history of metrics small: see `java/MetricsAgent.java`.
 #
-# /tmp/metrics-agent.txt  has the lines that the agent has reported in this process. It is empty if Java has not loaded it
+# /tmp/metrics-agent.txt  has the agent's report for this process. It is empty if Java has not loaded the agent
 #
 # Reads: API_KEEPS_METHOD_HISTORY REPAIRS SUPERVISOR
 # Sets: nothing
@@ -11,7 +11,7 @@ can_load_agent=yes
 wants_agent() {
     [ -n "$API_KEEPS_METHOD_HISTORY" ]
 }
-# Every JVM reads this variable, also that of a custom command. Call it in the node's subshell.
+# Every JVM reads JAVA_TOOL_OPTIONS, even one that a custom command starts. Call this function in the node's subshell.
 add_java_option() { # option
     export JAVA_TOOL_OPTIONS="$1${JAVA_TOOL_OPTIONS:+ $JAVA_TOOL_OPTIONS}"
 }
@@ -23,8 +23,8 @@ add_agent_option() {
     wants_agent && [ "$can_load_agent" = yes ] || return
     true >"$AGENT_REPORT" && add_agent metrics "$AGENT_REPORT"
 }
-# A JVM exits if it cannot load an agent, for example without the module java.instrument. Succeeds if that may have
-# happened to a node that runs without the repairs. The next process then starts without the agent.
+# Returns 0, and disables the agent for the next process, if a node without the repairs exited before the agent loaded.
+# A JVM exits if it cannot load an agent, for example without the module java.instrument.
 give_up_agent() {
     [ "$REPAIRS" != on ] || return
     [ -e "$AGENT_REPORT" ] && [ ! -s "$AGENT_REPORT" ] && [ ! -e /tmp/joined ] && [ ! -e /tmp/restart ] || return

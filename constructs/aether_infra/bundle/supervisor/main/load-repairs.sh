@@ -8,7 +8,7 @@
 
 REPAIRS_REPORT=/tmp/repair-agent.txt
 
-# Call it in the node's subshell, after the other agents. Java then loads this one first, before any class of Aether.
+# Call this function in the node's subshell, after the other agents. Java then loads the repairs before anything else.
 add_repairs_option() {
     if [ "$REPAIRS" = on ]; then add_agent repairs "$REPAIRS_REPORT"; fi
 }
@@ -29,7 +29,7 @@ list_java_modules() (
     unset JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS
     java --list-modules 2>/dev/null
 )
-# Prints why the repairs have not loaded. Fails if Java has ended for another reason, such as an invalid option.
+# Prints why the repairs have not loaded. Returns 1 if Java has ended for another reason, such as an invalid option.
 explain_missing_repairs() {
     if grep -s -m 1 -vx loaded "$REPAIRS_REPORT"; then
         return 0
@@ -47,7 +47,7 @@ print_repairs_remedy() {
         echo 'Use an image with Aether 1.0.0-alpha, or set repairs = false to run another build'
     fi
 }
-# Call it after Java has ended. A new process would fail in the same way, so the container exits.
+# Exits the container if Java has ended because the repairs do not load. A new process would fail in the same way.
 exit_if_unrepaired() {
     lacks_repairs && repairs_error=$(explain_missing_repairs) || return 0
     record_restart 'the repairs of Aether do not load'

@@ -3,7 +3,7 @@
 # Reads: HEALTH_PORT JAVA_OPTS MAVEN_PASSWORD MAVEN_USERNAME NODE_SETTINGS REPAIRS
 # Sets: nothing
 
-# A reference such as ${env:PASSWORD} becomes the value of that variable, escaped for TOML; it may have several lines.
+# Writes aether.toml. A reference such as ${env:PASSWORD} becomes that variable's value, escaped for TOML, newlines too.
 write_settings() {
     settings='' rest=$NODE_SETTINGS
     while [ "$rest" != "${rest#*\$\{env:}" ]; do
@@ -16,7 +16,7 @@ write_settings() {
     printf '%s%s\n' "$settings" "$rest" >/tmp/aether.toml
 }
 
-# Aether's Maven client reads the password from this file, by the repository's id.
+# Aether's Maven client looks up the password in settings.xml by the repository's id.
 write_maven_settings() {
     if [ -z "$MAVEN_USERNAME" ]; then return; fi
     repository=$(echo "$NODE_SETTINGS" | grep -o 'remote:[^"]*http[^"]*' | head -n 1)
@@ -36,24 +36,24 @@ exec_node() { # the command that starts the node; default: Java
         export JDK_JAVA_OPTIONS="$JAVA_OPTS" # Java reads this variable itself, quotes included
         set -- java -jar /app/aether-node.jar --config=/tmp/aether.toml
     fi
-    # Hundreds of busy threads would starve the health port. The priority counts only within the container.
+    # Hundreds of busy threads would starve the health port, so Java gets the lowest priority within the container.
     if command -v nice >/dev/null; then set -- nice -n 19 "$@"; fi
     exec_with_environment "$@"
 }
 
-# The JDK's own web server. Every JVM reads its options from the environment, but those are meant for the node.
+# Runs the JDK's own web server, without the Java options in the environment, which are meant for the node.
 exec_health_server() {
     unset JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS _JAVA_OPTIONS OPENJ9_JAVA_OPTIONS IBM_JAVA_OPTIONS
-    # It looks up its own host name, which not every container can.
+    # The server looks up its own host name, which does not resolve in every container.
     overwrite_file /tmp/hosts "127.0.0.1 $(cat /proc/sys/kernel/hostname)"
-    # By default, 200 idle connections block it.
+    # With the default maxConnections, 200 idle connections would block the server.
     exec java -Xmx16m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -XX:+ExitOnOutOfMemoryError \
         -Djdk.net.hosts.file=/tmp/hosts -Djdk.httpserver.maxConnections=0 \
         -m jdk.httpserver -b 0.0.0.0 -p "$HEALTH_PORT" -d /tmp/health -o none >/dev/null
 }
 
 prepare_node() { # additional tools that this supervisor needs
-    # Without these, every check would fail silently. This stops a rolling update at the first node.
+    # Without these tools, every check would fail silently. Exiting stops a rolling update at the first node.
     for tool in awk cut date find grep head mkfifo printenv sed sha1sum sort timeout tr wget "$@"; do
         if command -v "$tool" >/dev/null; then continue; fi
         log "the node cannot start: the image has no $tool, which the supervisor needs"

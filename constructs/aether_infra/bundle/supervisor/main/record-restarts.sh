@@ -1,7 +1,7 @@
 # Record one reason for the end of every process of the node. `aether-infra status` shows the latest ones.
 #
 # /tmp/running   exists from the start of a process until its end has been recorded
-# /tmp/restarts  has a line `NUMBER TIME REASON` for each of the last three
+# /tmp/restarts  has a line `NUMBER TIME REASON` for each of the last three restarts
 #
 # Reads: API_REUSES_IDS history
 # Sets: history

@@ -61,8 +61,8 @@ while :; do
     find_size
     export CORE_MAX="$size"
     run_node "$@"
-    # A failure before the node has joined may be transient, so it is retried in place. Otherwise the container exits,
-    # and the platform deregisters the node at once and may move it to another host.
+    # The node restarts in place for a repair, or after a failure before it has joined, which may be transient.
+    # Otherwise the container exits, so that the platform deregisters the node at once and may move it to another host.
     if [ ! -e /tmp/restart ] || [ $# -gt 0 ]; then exit_container; fi
     if [ -e /tmp/repair ]; then
         restarts=0

@@ -1,6 +1,6 @@
-# Keep the supervisor's background processes running. The main process replaces a part that exits or hangs.
+# Keep the supervisor's background processes, its parts, running. The main process replaces a part that exits or hangs.
 #
-# /tmp/parts/NAME.pid      the process and the function of a part; an empty line while it is not meant to run
+# /tmp/parts/NAME.pid      the process id and the function of a part; an empty line while the part is not meant to run
 # /tmp/parts/NAME.seconds  the part's watchdog: the main process counts it down, and `feed_watchdog` resets it
 #
 # Reads: PART_CHECK_INTERVAL PART_START_TIMEOUT PART_TIMEOUT stopped_part
@@ -35,7 +35,7 @@ stop_parts() { # names
         kill_tree "$part_pid"
     done
 }
-# Some parts are not shell, and cannot feed their watchdogs.
+# Returns 0 if a part that cannot feed its watchdog, because it is not a shell loop, is still alive.
 responds_itself() { # name
     case $1 in
     health-server) has_supervisor 127.0.0.1 && has_health_port=yes ;;
@@ -74,7 +74,7 @@ check_parts() {
         exit 1
     fi
 }
-# How the main process waits.
+# Waits, and meanwhile checks the parts and updates the drain. The main process uses this function instead of `pause`.
 supervise_for() { # seconds
     if [ "$unchecked_seconds" -ge "$PART_CHECK_INTERVAL" ]; then
         check_parts
@@ -84,7 +84,7 @@ supervise_for() { # seconds
     pause "$1"
     unchecked_seconds=$((unchecked_seconds + $1))
 }
-# Every wait of the main process has a timeout, so only a signal can suspend it.
+# Every wait of the main process has a timeout, so it can hang only if a signal has suspended it.
 resume_main_process() {
     kill -CONT "$main_pid" || exit
 }

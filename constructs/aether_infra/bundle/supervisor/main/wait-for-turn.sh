@@ -4,12 +4,12 @@
 #   later leader members position
 # Sets: nothing
 
-# A node that returns while it is still ON_DUTY may never become active: see `relieve_dead_leader`.
+# ON_DUTY counts too, because a node that returns in that state may never become active: see `relieve_dead_leader`.
 lists_this_node() { # host
     read_status "$1"
     has_line "$members" "$NODE_ID" || is_on_duty "$1" "$NODE_ID"
 }
-# A node without a leader may be starting, and still dial this one.
+# Only a peer with a leader counts. A peer without a leader may be starting, and may still dial this node.
 has_dropped_this_node() { # host
     read_status "$1" && [ "$leader" != none ] && ! has_line "$members" "$NODE_ID"
 }
@@ -19,11 +19,11 @@ wait_until_none() { # check
         waited=$((waited + 1))
     done
 }
-# The running nodes would isolate a new process while they remember the previous one, and their leader needs time to
-# drain it. But too few for a quorum cannot drain, and have often dropped it long ago.
+# The running nodes would isolate a new process while they remember the previous process, which their leader needs time
+# to drain. Peers without a quorum cannot drain it, so the wait is skipped if all of them have dropped this node.
 #
-# The wait is not cut short when they have dropped it, because it also lets their DNS learn the new address. A node cannot
-# observe their caches, and a delay of 15 s and the default TTL already add up to this time.
+# A quorum always gets the full wait, because its DNS caches must also learn the new address. A node cannot observe
+# those caches, and a delay of 15 s plus the default TTL already add up to REJOIN_SECONDS.
 wait_to_rejoin() { # number of other core nodes that respond
     if is_quorum "$1" "$CORE_MAX" || [ "$(count has_dropped_this_node)" != "$1" ]; then supervise_for "$REJOIN_SECONDS"; fi
 }
@@ -38,7 +38,7 @@ is_live_after_launch() { # host; sets `launched_at` when its Java has been launc
     if [ -z "$launched_at" ] && has_flag "$1" starting; then launched_at=$(now); fi
     is_live "$1"
 }
-# Java takes about as long to start here as on the previous node, so that time is part of the stagger.
+# Java takes about as long to start here as on the previous node, so that time is subtracted from LIVE_STAGGER.
 follow_previous_node() { # timeout
     launched_at='' stagger=$START_STAGGER
     wait_for_previous_node is_live_after_launch "$1"
@@ -52,8 +52,8 @@ has_new_process() { # host
 delays_reform() { # host
     if has_new_process "$1"; then lists_this_node "$1"; else ! has_flag "$1" waiting; fi
 }
-# The others have lost the quorum too. Once their processes have ended, the nodes start in the order of a new cluster.
-# Their containers are warm, and take equally long to start Java, so none waits until the previous one is live.
+# Waits until the old processes have ended after a lost quorum, and then starts the nodes in the order of a new cluster.
+# The containers are warm, and start Java equally fast, so no node waits until the previous node is live.
 wait_to_reform() {
     touch /tmp/health/waiting
     wait_until_none delays_reform
@@ -77,7 +77,7 @@ wait_for_turn() {
         if is_live "$host"; then live=$((live + 1)); fi
     done
     if [ -e /tmp/repair ] && [ "$live" = $((core - 1)) ]; then
-        # The address is the same, and the others drop a process that stops cleanly within seconds.
+        # This node keeps its address, and the peers drop a process that has stopped cleanly within seconds.
         wait_until_none lists_this_node
     elif [ "$live" -gt 0 ]; then
         wait_to_rejoin "$live"

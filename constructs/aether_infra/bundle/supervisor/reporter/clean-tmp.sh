@@ -1,8 +1,8 @@
 # Remove what deployments leave in /tmp. Aether writes a copy of a JAR whenever it resolves one (`BuiltinRepository`).
 # With the repairs, equal copies are hard links to one file.
 #
-# /tmp/aether-*.jar.retired  has the time at which the JAR was found to belong to a version that has stopped. Its requests
-#                            may load classes for REQUEST_GRACE_SECONDS more
+# /tmp/aether-*.jar.retired  marks the JAR of a version that has stopped. Requests to that version may still load
+#                            classes for REQUEST_GRACE_SECONDS after the file's modification time
 #
 # Reads: REQUEST_GRACE_SECONDS UNUSED_JAR_TIMEOUT jar
 # Sets: jar
@@ -11,15 +11,15 @@ list_open_jars() {
     # shellcheck disable=SC2010 # the targets of the links
     ls -l /proc/[0-9]*/fd/ 2>/dev/null | grep -o '/[^ ]*\.jar$'
 }
-# A library is never unloaded, and may only be opened when one of its classes is first needed.
+# A library must stay: Aether never unloads it, and may open it only when one of its classes is first needed.
 is_library() { # JAR
     [ -s "$1" ] && ! grep -qE 'META-INF/(slice/|blueprint)' "$1"
 }
-# Aether never closes one copy of each version (`RepositoryDependencyLoader`), so only emptying it frees its space.
+# Aether keeps one copy of each version open (`RepositoryDependencyLoader`), so only truncating it frees its space.
 remove_jar() { # JAR
     is_library "$1" || { true >"$1" && rm -f "$1" "$1.retired"; }
 }
-# Java opens a file only once for all of its names, but a slice reads its resources by its own name.
+# Java opens only one of a file's hard links, but each slice reads its resources through its own link.
 is_link_to_open_jar() { # JAR
     for open_jar in $open_jars; do
         # shellcheck disable=SC3013 # part of POSIX since 2024
@@ -27,7 +27,7 @@ is_link_to_open_jar() { # JAR
     done
     return 1
 }
-# A link without the mark shows that the same JAR has been deployed again.
+# Returns 0 if every link to the JAR was retired long enough ago. An unmarked link means that it was deployed again.
 has_no_requests() { # JAR
     for link in /tmp/aether-*.jar; do
         # shellcheck disable=SC3013 # part of POSIX since 2024
@@ -35,14 +35,14 @@ has_no_requests() { # JAR
         time=$(date -r "$link.retired" +%s 2>/dev/null) && [ "$(seconds_since "$time")" -gt "$REQUEST_GRACE_SECONDS" ] || return
     done
 }
-# A closed file is not emptied, because Aether may be about to open a new link to it.
+# Removes a JAR that was also closed at the last check. It is not truncated: Aether may be about to open a new link.
 remove_closed_jar() { # JAR
     case $last_closed_jars in
     *"$1"*) is_library "$1" || rm -f "$1" "$1.retired" ;;
     *) closed_jars="$closed_jars $1" ;;
     esac
 }
-# The JAR of a loaded slice is open.
+# Removes retired JARs and closed JARs. A loaded slice keeps its JAR open.
 remove_unused_jars() {
     [ "$(seconds_since "${cleaned_at:-0}")" -ge "$UNUSED_JAR_TIMEOUT" ] || return
     set -- /tmp/aether-*.jar
@@ -56,7 +56,7 @@ remove_unused_jars() {
         fi
     done
 }
-# A release leaves dozens of links to a few files, so each file is read once. If that fails, its next link is read.
+# Marks JARs as retired. A release leaves dozens of links to a few files, so only the first readable link is hashed.
 retire_jars() { # checksums of the JARs that have left the record, and of those that it has
     # shellcheck disable=SC2012 # POSIX has no other way to print an inode
     ls -i /tmp/aether-*.jar 2>/dev/null | sort | while read -r inode jar; do

@@ -1,4 +1,4 @@
-# Report the counts of the application port's responses, which only a node with the repairs keeps.
+# Report the counts of the application port's responses. Only a node with the repairs counts them.
 #
 # /tmp/request-counts  has the numbers of responses, errors and shed requests: see `java/web/RequestCounts.java`
 #

@@ -19,11 +19,11 @@ query_application_port() {
     application_port=${application_port:-$(echo "$NODE_SETTINGS" | sed -n '/^.app-http.$/,/^\[/s/^port = //p')}
     request "$APPLICATION_TIMEOUT" "http://127.0.0.1:$application_port/health" >/dev/null 2>&1
 }
-# A process that is frozen or deadlocked shows neither sign. An error is a response too: see `limit-requests.sh`.
+# Returns 0 if Java runs or responds, even with an error (see `limit-requests.sh`). A deadlocked process does neither.
 is_working() {
     grep -qs ') R ' /proc/"$java"/task/*/stat || query_application_port || [ $? = "$HTTP_ERROR" ]
 }
-# Slices run on the event loops of that port.
+# Slices run on the event loops of the application port, so a slice that blocks can block the port.
 is_application_port_blocked() {
     [ -e /tmp/joined-once ] || return
     query_application_port
@@ -32,7 +32,7 @@ is_application_port_blocked() {
 is_tmp_full() { # it has no room for a JAR
     tmp_blocks=$(stat -f -c '%a %S' /tmp/ 2>/dev/null) && [ $((${tmp_blocks% *} * ${tmp_blocks#* })) -lt 1048576 ]
 }
-# A node that the platform is stopping no longer counts as running.
+# A node that the platform is stopping has no /tmp/running, and so does not report this problem.
 has_stopped_serving() {
     if includes take-turns.sh && [ -e "$WORKER/turn" ]; then return 1; fi
     if [ -e /tmp/health/serving ] || [ ! -e /tmp/joined-once ] || [ ! -e /tmp/running ]; then
@@ -43,7 +43,8 @@ has_stopped_serving() {
     [ "$(seconds_since "$unserved_since")" -ge "$NOT_SERVING_TIMEOUT" ]
 }
 
-# A single name is also missing while its node is down, and all may be while a cluster is created.
+# Returns 0 if no core node's name resolves. A single name is also missing while its node is down. All names can be
+# missing while a cluster is created, so the check waits for /tmp/joined.
 is_dns_failing() {
     [ -e /tmp/joined ] || [ -e /tmp/health/dns ] && command -v getent >/dev/null || return
     for host in $own_host $others; do
@@ -60,7 +61,7 @@ save_addresses() {
     done >/tmp/addresses
 }
 
-# One probe at a time runs in the background. Sets the problem if it does not return.
+# Probes /data in the background, one probe at a time. Reports `data-hung` if a probe exceeds DISK_TIMEOUT.
 probe_storage() {
     if kill -0 "$storage_probe" 2>/dev/null; then
         if [ "$(seconds_since "$storage_probed_at")" -ge "$DISK_TIMEOUT" ]; then touch /tmp/health/data-hung; fi

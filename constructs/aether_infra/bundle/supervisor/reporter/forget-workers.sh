@@ -1,4 +1,4 @@
-# The leader removes the report of a standalone worker that has vanished, and names the workers that stay behind.
+# On the leader, remove the reports of standalone workers that have vanished, and list the workers that stay behind.
 #
 # A worker that still runs writes its report again. `cluster/worker_report.py` describes the keys.
 #
@@ -20,7 +20,7 @@ are_workers_hindered() {
     [ -n "$locks" ] || [ "$(override "$KEY_APPLIED")" != "$(generation_of "$(override "$KEY_DESIRED")")" ] ||
         list_worker_reports | cut -d ' ' -f 2 | grep -qx switching || is_any_node_starting
 }
-# A worker that is cut off cannot say that it is behind.
+# The leader lists the overdue workers, because a worker that is cut off cannot report that it is behind.
 name_overdue_workers() {
     if [ -z "$late_workers" ] || are_workers_hindered; then hindered_at=$(now); fi
     late_workers=$(printf '%s\n' "$late_workers" "$overrides" |

@@ -2,7 +2,7 @@
 #
 # Such nodes run Aether Infra 0.14.0, have `repairs = false`, or have another secret. `docs/supervisor.md` has the rules.
 #
-# /tmp/health/open-port  exists while the port admits them
+# /tmp/health/open-port  exists while the port admits such nodes
 # /tmp/health/closed     exists otherwise. The supervisor of a node without the repair has neither file
 #
 # Reads: ADMIT_SECONDS API_CONFIG API_CONFIG_OVERRIDES API_STATUS HTTP_ERROR KEY_ADMIT KNOWN_PROBLEMS
@@ -21,7 +21,7 @@ close_port() {
 is_closed() { # host
     has_flag "$1" closed
 }
-# Only the response of a supervisor counts. A node that cannot be reached opens no port.
+# Returns 0 only if the peer's supervisor responds that `closed` is missing. An unreachable peer does not count as open.
 is_open() { # host
     is_closed "$1"
     [ $? = "$HTTP_ERROR" ]
@@ -38,7 +38,7 @@ lacks_secret() { # host
 excludes_this_node() { # host
     serves_closed "$1" && lacks_secret "$1"
 }
-# A forwarding worker of 0.14.0 must be able to join again after its restart.
+# Returns 0 if a node serves, has the secret, and lists no forwarding worker of 0.14.0, which must be able to rejoin.
 needs_no_open_port() { # host
     is_serving "$1" && send_node_key "$1" >/dev/null && read_status "$1" || return
     ! echo "$members" | grep -qvxF "$(core_ids)"
@@ -53,12 +53,12 @@ is_admission_requested() {
     case $response in *"\"$KEY_ADMIT\""*) ;; *) return 1 ;; esac
     [ "$(printf %s "$response" | json_rows | select_rows "$KEY_ADMIT")" -gt "$(now)" ] 2>/dev/null
 }
-# Once the expected node has come, it keeps the ports open by itself. They then close as soon as the change is complete.
+# Deletes the request once the admitted node runs. That node keeps the ports open until the change is complete.
 end_used_request() {
     [ "$(count lacks_secret)" != 0 ] && [ "$(count is_closed)" = 0 ] && ! is_any_node_starting || return
     delete_resource "$API_CONFIG/$KEY_ADMIT"
 }
-# A node that serves with a closed port shows that the cluster has completed every change, whatever another host claims.
+# A peer that serves with a closed port proves that no change is under way, even if another peer claims to be open.
 follow_open_peers() {
     [ "$(count is_open)" != 0 ] && [ "$(count serves_closed)" = 0 ] && open_port 'another core node does'
 }
@@ -74,14 +74,14 @@ guard_port() {
     fi
 }
 
-# Call it before the node waits for its turn. With `repairs = false`, it asks for admission as `key admit` does.
+# With `repairs = false`, asks the peers to open their ports, as `key admit` does. Call it before `wait_for_turn`.
 ask_for_admission() {
     [ "$REPAIRS" = off ] || return
     for host in $others; do
         serves_closed "$host" && post_to_peer "$host" "$KEY_ADMIT" $(($(now) + ADMIT_SECONDS)) && return
     done
 }
-# Call it just before Java starts.
+# Exits if the running core nodes have another secret and closed ports. Call it just before Java starts.
 require_admission() {
     [ "$REPAIRS" = on ] || return
     if [ "$(count excludes_this_node)" != 0 ]; then

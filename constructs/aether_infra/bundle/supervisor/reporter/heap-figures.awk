@@ -1,4 +1,4 @@
-# Print `LIVE STORED LIMIT` in MiB from Aether's metrics: what has survived a collection, the uploaded JARs, and the heap.
+# Print `LIVE STORED LIMIT` in MiB from Aether's metrics: live data after a collection, uploaded JARs, and maximum heap.
 
 /^jvm_gc_live_data_size_bytes/ { live = $NF }
 /^aether_infra_stored_bytes/ { stored = $NF }

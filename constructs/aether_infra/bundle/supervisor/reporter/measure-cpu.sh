@@ -4,14 +4,14 @@
 # Sets: cpu_percent
 
 # Prints `QUOTA PERIOD` for each limit that may apply. Their ratio is a number of vCPUs.
-# Fargate limits the task, whose cgroup a container cannot see.
+# Fargate limits the task, whose cgroup a container cannot see, so AETHER_INFRA_CPU_UNITS has that limit.
 read_cpu_limits() {
     echo "$AETHER_INFRA_CPU_UNITS 1024"
     cat /sys/fs/cgroup/cpu.max
     echo "$(cat /sys/fs/cgroup/cpu/cpu.cfs_quota_us) $(cat /sys/fs/cgroup/cpu/cpu.cfs_period_us)"
     echo "$(grep -c ^processor /proc/cpuinfo) 1"
 }
-# Sets `cpu_percent` to the average since it was last set. A tick is one percent of a second.
+# Sets `cpu_percent` to the average since the last measurement. A tick is 10 ms.
 measure_cpu() {
     cpu_seconds=$(seconds_since "${measured_at:-0}")
     [ "$cpu_seconds" -ge "$PROBE_INTERVAL" ] || return

@@ -1,19 +1,19 @@
-# Estimate how much of the heap stays in use. `app deploy` adds its upload to that: see `packaging/uploads.py`.
+# Estimate how much of the heap stays in use. `app deploy` adds its upload to the estimate: see `packaging/uploads.py`.
 #
-# Java's own figure is that of an earlier garbage collection: it lacks later uploads, and includes the buffers of a running
-# one. So the stored JARs are counted exactly, and Java's figure gives only the rest.
+# Java's own figure dates from the last garbage collection: it lacks later uploads, and includes the buffers of an
+# upload in progress. So the stored JARs are counted exactly, and Java's figure is used only for the rest of the heap.
 #
 # /tmp/heap-used  has the estimate for this process, in MiB
 #
 # Reads: HEAP_HOLD_SECONDS HEAP_SETTLE_SECONDS SUPERVISOR node_metrics
 # Sets: used_heap_mib
 
-# An idle node needs less. Java reports nothing before its first major collection.
+# The lowest estimate, since Java reports nothing before its first major collection. An idle node needs less.
 LEAST_HEAP_MIB=64
-# Each change of the estimate is a write.
+# The estimate is rounded up to this step, because each change of the estimate costs a write to the cluster.
 HEAP_STEP_MIB=8
 
-# Sets `rest_mib`. It rises at once, but falls only after a while, so that a refused release is not accepted a moment later.
+# Sets `rest_mib`, which rises at once but falls only later, so that a rejected release is not accepted a moment later.
 estimate_rest() { # live MiB, stored MiB, time
     if [ ! -e /tmp/heap-used ]; then
         last_live_mib='' last_stored_mib=$2 settled_at=0 sampled_mib=0 rest_mib=0

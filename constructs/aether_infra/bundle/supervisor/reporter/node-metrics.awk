@@ -1,5 +1,5 @@
 # Copy Aether's metrics.
 
-# Aether keeps series for every path of its management API, so each version and each lock would add some forever.
+# Drop the series of API paths that name a version or a lock. Aether keeps them forever, so their number only grows.
 /route="(.repository.|[^"]*(:|%3[Aa]|aether-infra))/ { next }
 { print }

@@ -1,20 +1,20 @@
-# Find out whether the cluster accepts writes. It can have a quorum and a leader, and still never commit one.
+# Find out whether the cluster accepts writes. A cluster can have a quorum and a leader, and still commit no write.
 #
-# /tmp/writes-failing  says since when this core node cannot write
+# /tmp/writes-failing  has the time since which this core node cannot write
 # /tmp/write-repairs   has a line for each time that the node was restarted for that reason
 #
 # Reads: API_CONFIG_OVERRIDES CORE_MAX KEY_PREFIX KEY_PROBE NODE_ID PROBE_INTERVAL REQUEST_TIMEOUT cpu_percent probed_at
 # Sets: probed_at
 
-# A new cluster has no keys, and a write would compete with its first election. The request also tests the admin key.
+# Returns 0 if the admin key works and the cluster has our keys. In a new cluster, a write would disturb the election.
 can_probe_writes() {
     admin_request "$API_CONFIG_OVERRIDES" -T "$REQUEST_TIMEOUT" -t 1 | json_rows | grep -q "^$KEY_PREFIX"
 }
-# A node sometimes never reports the outcome of a write that has succeeded.
+# A node sometimes never confirms a write that has succeeded, so the key is read back after a failure.
 write_probe() { # value
     write_override "$KEY_PROBE.$NODE_ID" "$1" || { read_overrides && [ "$(override "$KEY_PROBE.$NODE_ID")" = "$1" ]; }
 }
-# See `track-start.sh`. A peer that cannot be queried postpones nothing, because it may be down for days.
+# Returns 0 if writes must wait: see `track-start.sh`. An unreachable peer does not count, as it may be down for days.
 is_any_node_starting() {
     [ -e /tmp/health/quiet ] || [ "$(count asks_for_quiet)" -gt 0 ]
 }
@@ -29,7 +29,7 @@ probe_writes() {
     fi
     [ -e /tmp/writes-failing ] || [ "$(seconds_since "$probed_at")" -ge "$PROBE_INTERVAL" ] || return
     can_probe_writes || { skip_probe && return; }
-    # Writes that hang after an outage have done so since the quorum returned, so waiting must not delay their repair.
+    # After an outage, a failure counts from when the first test write was due, so that waiting does not delay a repair.
     if [ "$probed_at" = 0 ]; then first_due_at=${first_due_at:-$(now)}; else first_due_at=''; fi
     if is_any_node_starting; then return; fi
     probed_at=$(now)

@@ -1,7 +1,7 @@
 # Tell the CLI whether a core node has the repairs, and how much of its heap it uses: see `applications/node_jvms.py`.
 #
-# The key `archives.ID` outlives the process, and the next one may lack the repairs. So the value starts with
-# the time of the node's lifecycle state, which every process sets anew. That confirms `heap.ID` too, which is written first.
+# The key `archives.ID` outlives the process, and the next process may lack the repairs. So the value starts with the
+# time of the node's lifecycle state, which each process sets anew. The time also dates `heap.ID`, which is set first.
 #
 # Reads: API_LIFECYCLES KEY_ARCHIVES KEY_HEAP NODE_ID PROBE_INTERVAL SUPERVISOR jvm_report used_heap_mib
 # Sets: nothing

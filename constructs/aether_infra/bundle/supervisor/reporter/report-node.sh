@@ -12,7 +12,7 @@ list_problems() { # sets `problems`
         if [ -e "/tmp/health/$problem" ]; then problems=$problems${problems:+ }$problem; fi
     done
 }
-# Without writes, `status` reads the problems from the recent log, so they are repeated every minute.
+# While writes fail, `status` reads the problems from the recent log, so they are logged again every minute.
 log_problems() {
     last_problems=$problems
     list_problems
@@ -28,7 +28,7 @@ write_reports() {
     history='' join_time=''
     if [ -n "$API_REUSES_IDS" ]; then join_time=$(date -r /tmp/joined-once +%s 2>/dev/null); fi
     if [ -s /tmp/restarts ]; then history=$(tr -c ' !#-[]-~' ';' </tmp/restarts); fi
-    # The keys are compared again after each test write.
+    # `probed_at` is part of the comparison, so that the cluster's keys are checked again after each test write.
     if [ "$problems $history $join_time $probed_at" = "$last_reports" ]; then return; fi
     ! is_any_node_starting && read_overrides || return
     if [ -n "$problems" ] || [ -n "$(override "$KEY_PROBLEMS.$NODE_ID")" ]; then

@@ -1,6 +1,6 @@
-# Print `ID:GENERATION SINCE VERDICT` for each standalone worker that has not run the record. VERDICT is `overdue` or `-`.
+# Print `ID:GENERATION SINCE VERDICT` for each standalone worker that is behind the record. VERDICT is `overdue` or `-`.
 #
-# Reads the rows of the keys, and its own last output. `unhindered` is the time for which workers have been free to follow.
+# Reads its last output, and the dynamic configuration's rows. Nothing has held the workers up for `unhindered` seconds.
 
 function is_overdue(id, mark,    seconds) {
     seconds = now - since[mark]

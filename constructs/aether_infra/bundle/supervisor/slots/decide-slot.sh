@@ -17,8 +17,8 @@ decide_waiting() { # seconds since an id has changed; prints start, degraded or 
         echo wait
     fi
 }
-# A change that the fingerprint lacks, such as the VM type, lets the cluster form in the middle of its rollout. Slots look
-# at different moments, so the first one that notices decides for all.
+# A change that is not in the fingerprint, such as the VM type, lets the cluster form in the middle of its rollout, so
+# it must form again. The slots poll at different moments, so the first slot that notices decides for all.
 must_form_again() {
     [ "$is_retry_requested" = yes ] || { [ "$is_rolling" = yes ] && [ "$same" -gt 0 ]; }
 }

@@ -4,7 +4,7 @@
 #   WGET_KEY_FILE api leader started_at
 # Sets: api health
 
-# A later release may keep a probe but move the status. Its nodes would look leaderless, and be restarted.
+# A later version of Aether may keep API_PROBE but move API_STATUS. Its nodes would look leaderless, and be restarted.
 recognize_api() {
     get 127.0.0.1 "$API_PROBE" >/dev/null || return
     ! WGETRC=$WGET_KEY_FILE request "$REQUEST_TIMEOUT" -S "http://127.0.0.1:$MANAGEMENT_PORT$API_STATUS" 2>&1 |
@@ -12,7 +12,7 @@ recognize_api() {
 }
 observe_process() { # sets `health`: down, unknown-api (live, but not ready), unready, leaderless or healthy
     if ! is_live 127.0.0.1; then
-        # A request that fails says nothing new about a node that is busy.
+        # A busy node can miss a request, so it keeps its last `health`.
         if [ ! -e /tmp/joined-once ] || ! is_working; then health=down; fi
         return
     fi

@@ -8,7 +8,7 @@ copy_applications() ( # A slot without a volume would otherwise enter the next c
     [ ! -e /tmp/health/data-hung ] || exit
     is_copied=no
     for source in $others; do
-        # During an upgrade, the cluster still has the API of an earlier release.
+        # During an upgrade, the running cluster still has the API of an earlier version of Aether.
         for overrides_path in $API_CONFIG_OVERRIDES $API_EARLIER_CONFIG_OVERRIDES; do
             response=$(get "$source" "$overrides_path") && break
         done || continue
@@ -25,7 +25,7 @@ is_restored() {
     [ "$(override "$KEY_APPLIED")" = "$(generation_of "$desired")" ] &&
         ! printf '%s\n' "$(wanted_slices "$desired")" "$slice_facts" | assess_applications | grep -q ' 0$'
 }
-# Runs in the background. Creates /tmp/slot-restored once the applications run, or have had their time to start.
+# Runs in the background. Creates /tmp/slot-restored once the applications run, or after JOIN_TIMEOUT.
 keep_slot_applications() {
     joined_at=$(now)
     while :; do

@@ -5,7 +5,7 @@
 #   reason roster running slot slot_peers slot_state started_at terminating total
 # Sets: CLUSTER_PEERS api core_peers formed_early health is_rolling observations origin reason started_at
 
-# Releases that need REJOIN_SECONDS lose connections that two nodes open at the same moment.
+# The versions of Aether that need REJOIN_SECONDS lose a connection that two nodes open at the same moment.
 wait_for_previous_slot() { # its host
     for _ in $(seq "$PREVIOUS_NODE_TIMEOUT"); do if is_live "$1"; then break; fi; supervise_for 1; done
     supervise_for "$START_STAGGER"
@@ -75,7 +75,7 @@ watch_process() {
     done
     wait "$java"
     reason=$(describe_exit $?)
-    # One that has responded may only have met a failed formation.
+    # The container exits only if Java never responded. Otherwise the cause may just be that the cluster failed to form.
     if [ -z "$api" ] && [ -e /tmp/failure ]; then
         record_restart "$reason"
         report_failure "$reason"

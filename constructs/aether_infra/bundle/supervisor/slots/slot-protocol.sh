@@ -54,7 +54,7 @@ count_same() { # state of a slot that has the fingerprint of this one
     stopping) same_stopping=$((same_stopping + 1)) ;;
     esac
 }
-# A slot that does not respond may only be unreachable. It is gone once it says so itself.
+# Returns 0 if a slot still belongs to this slot's roster. A silent slot may only be unreachable, so it is never `gone`.
 is_in_roster() { # state of a slot, its id, its roster
     case ,$roster, in *,"$2",*) [ "$1" != stopping ] && [ "${3:-$roster}" = "$roster" ] ;; *) return 1 ;; esac
 }

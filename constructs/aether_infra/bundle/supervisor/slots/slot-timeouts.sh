@@ -7,14 +7,14 @@
 SLOT_POLL_SECONDS=3
 # A slot that can form the cluster does so within this time.
 SLOT_GATE_SECONDS=20
-# The slots have different settings. After this time without progress, a rollout counts as abandoned.
+# If the slots have different settings and no id changes for this long, the rollout counts as abandoned.
 SLOT_MIXED_SECONDS=600
-# The rest of a rollout follows a formation within this time.
+# If the cluster forms in the middle of a rollout, the rollout replaces the next slot within this time.
 SLOT_ROLLOUT_SECONDS=900
 # A process that is not healthy for this long is replaced.
 SLOT_UNHEALTHY_SECONDS=$((START_SECONDS + 60))
-# Aether halts itself after 30 s.
+# The time between SIGTERM and SIGKILL. Aether halts itself after 30 s.
 SLOT_STOP_SECONDS=45
 SLOT_COPY_SECONDS=30
-# The other slots read a new state within this time.
+# The other slots notice a slot's new state within this time.
 SLOT_NOTICE_SECONDS=25

@@ -11,15 +11,15 @@ log_waiting() { # the output of decide_waiting
         report_unready "waiting for the other core nodes: $same of $total are waiting with the same settings"
     fi
 }
-# Replacing the next slot may end the quorum, and with it the last chance to copy. Fails if a copy was due, and failed.
+# Copies the applications while a quorum runs, which replacing the next slot may end. Returns 1 if the copy fails.
 copy_while_possible() { # time
     if ! is_quorum "$running" "$total"; then return; fi
     if [ -e /tmp/joined ] && [ $(($1 - copied_at)) -lt "$SLOT_COPY_SECONDS" ]; then return; fi
     copied_at=$1
     copy_applications
 }
-# A rollout must continue with the next slot. Only the last slot blocks it, until the cluster has formed. Slots that stop
-# with the same settings are about to form it.
+# Returns 0 if the rollout may replace the next slot. Only the last slot blocks the rollout, until the cluster has
+# formed. A stopping slot with the same settings also blocks it, because that slot is about to form the cluster.
 may_rollout_continue() { # seconds that the slot has waited, seconds that it must wait
     ! misses_peers $((responding - 1)) && [ "$has_started" = no ] && [ "$same_stopping" = 0 ] && [ "$1" -ge "$2" ]
 }

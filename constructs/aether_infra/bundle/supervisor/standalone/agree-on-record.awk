@@ -1,7 +1,7 @@
-# Print the record that `quorum` core nodes have, from the JSON rows of each one's dynamic configuration and a line `end`.
+# Print the record that `quorum` core nodes have. Reads the JSON rows of each node's dynamic configuration, then `end`.
 # With `needs_applied`, a record counts only once it has been applied.
 
-# After a restart of all nodes, the record is missing until they have restored it. It is empty only if their disks are.
+# After all nodes restart, the record is missing until they restore it. It counts as empty only if their disks are too.
 function find_vote(    parts) {
     if (desired == "") return empty_disks >= quorum && !used_disks ? "0" : ""
     split(desired, parts, ";")

@@ -1,21 +1,21 @@
-# Bring the JARs of a version from the core nodes' repository into that of a standalone worker.
+# Copy the JARs of a version from the core nodes' repository to a standalone worker's repository.
 #
 # /tmp/worker/jars/  has the JARs, so that a new process of the worker needs no core node
 #     ARTIFACT-SHA1         a JAR
-#     ARTIFACT.libraries    for a slice from another tool, whose libraries the record lacks: those that the core nodes have
+#     ARTIFACT.libraries    lists the libraries found for a slice from another tool, because the record lacks them
 #
 # Reads: ADMIN_REQUEST_TIMEOUT CORE_MAX DOWNLOAD HTTP_ERROR KEY_DESIRED NODE_SETTINGS SUPERVISOR WORKER artifact jar
 #   line pruned_checksums record sha1 stage voter_hosts worker_rank
 # Sets: artifact jar pruned_checksums sha1 stage
 
-# Each worker starts with another core node.
+# Each worker tries the core nodes in an order that depends on its rank, which spreads the load.
 list_download_hosts() {
     # shellcheck disable=SC2086 # one argument for each host
     set -- $voter_hosts $voter_hosts
     shift $((worker_rank % CORE_MAX))
     echo "$*" | cut -d ' ' -f "1-$CORE_MAX"
 }
-# Returns 2 if a quorum of the core nodes denies having the JAR, and 1 for any other failure.
+# Returns 2 if a quorum of the core nodes responds with an HTTP error, and 1 for any other failure.
 download_jar() { # artifact, checksum or -
     if [ -s "$WORKER/jars/$1-$2" ]; then return; fi
     denials=0
@@ -42,7 +42,7 @@ print_dependencies() ( # JAR
     fi
     grep -hs '' META-INF/dependencies/* || true
 )
-# Aether assumes that it contains a library that no repository has. So a slice would start without it, and fail later.
+# Aether assumes that a library in no repository is built in, so a slice would start without it, and fail later.
 download_libraries() { # slice
     if [ -e "$WORKER/jars/$1.libraries" ]; then return; fi
     dependencies=$(print_dependencies "$WORKER/jars/$1--") || return
@@ -55,14 +55,14 @@ download_libraries() { # slice
 download_version() { # version
     echo "$1" | while read -r _ artifact stage sha1; do
         if ! download_jar "$artifact" "$sha1"; then
-            # Without a checksum, it may be in a Maven repository from which the node downloads it.
+            # A JAR without a checksum may be in a remote Maven repository, from which Aether downloads it.
             [ "$sha1" = - ] && echo "$NODE_SETTINGS" | grep -q remote: || exit
         elif [ "$sha1" = - ] && [ "$stage" != - ]; then
             download_libraries "$artifact" || exit
         fi
     done
 }
-# A deployment can still undo this record, so only JARs with a checksum are safe to keep.
+# Downloads the JARs of a record that is not applied yet. It can still be undone, so only JARs with a checksum are safe.
 download_ahead() {
     coming_record=$(print_core_key "$KEY_DESIRED") || return
     [ "$coming_record" != "$record" ] && [ "$coming_record" != "$downloaded_record" ] || return

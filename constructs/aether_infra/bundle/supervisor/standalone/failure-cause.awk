@@ -1,8 +1,8 @@
 # Print the cause of the last failed instance in the JSON rows of a node's events. Run it with LC_ALL=C.
 #
-# The cause is an application's text. It is percent-encoded, so that it needs no escape in JSON, and cannot end a report.
+# The cause is text from an application. Percent-encoding keeps it valid in JSON, and keeps it from ending a report.
 
-# As `_root_cause` in `applications/responses.py`: the innermost cause of a stack trace, or else its first lines.
+# Returns a stack trace's innermost cause, or else its first lines, like `_root_cause` in `applications/responses.py`.
 function find_cause(trace,    lines, count, i, line, innermost, first, taken) {
     count = split(trace, lines, /\\n/)
     for (i = 1; i <= count; i++) {
@@ -31,7 +31,7 @@ $2 == "type" { type = $3 }
 # EVENT details reason VALUE
 $3 == "reason" && type == "DEPLOYMENT_FAILED" { reason = $4 }
 END {
-    # These are the escapes of `json-rows.awk`. A stand-in keeps a backslash from starting another escape.
+    # Undo the escapes of `json-rows.awk`. A backslash becomes \001 for now, so that it cannot start another escape.
     gsub(/\\u0022/, "\"", reason)
     gsub(/\\u005c/, "\001", reason)
     print encode(substr(find_cause(reason), 1, 500))

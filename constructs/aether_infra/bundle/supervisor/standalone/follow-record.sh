@@ -3,7 +3,7 @@
 # /tmp/worker/generation  exists once this process runs some version of each application. It has the generation of the
 #                         last record that the process has run completely, or 0
 # /tmp/worker/lacks       names an application that the core nodes run, and of which this process can start no version
-# /tmp/worker/delay       the seconds from a failed start to the next restart, if an earlier restart has not helped
+# /tmp/worker/delay       has the seconds from a failed start to the next restart, if an earlier restart has not helped
 #
 # Reads: CORE_MAX DOWNLOAD_STAGGER FAILED_VERSION_TIMEOUT FAST_INTERVAL FOLLOW_SECONDS FULL_ROUND_INTERVAL
 #   INTERVAL_SECONDS KEY_LOCK LONGEST_RESTART_INTERVAL TURN_TIMEOUT WORKER applications directory has_custom_command
@@ -18,7 +18,7 @@ follow_application() { # directory
         replace_version "$1"
     fi
 }
-# Deletions come first, because another application may take over their slices. Fails if the worker is still behind.
+# Returns 1 if the worker is still behind. Deletions come first, because another application may take over their slices.
 follow_applications() {
     is_following=yes has_every_application=yes needed_turn='' lagging_applications=''
     list_applications
@@ -47,7 +47,8 @@ is_unrecorded() { # directory
 has_failed() { # directory
     is_wanted "$1/failed"
 }
-# This ends the wait of `app deploy`, so it names the record, and is empty until every missing version has failed to start.
+# Prints the failed versions and their generation. That ends the wait of `app deploy`, so nothing is printed until every
+# missing version has failed to start.
 describe_failed_versions() {
     failed_versions=''
     for directory in $lagging_applications; do
@@ -60,7 +61,7 @@ describe_failed_versions() {
 fails_only_here() { # directory
     has_failed "$1" && [ "$(query_application "${1##*/}")" = runs ]
 }
-# With a custom command, a restart would end the container, which has the old versions.
+# A worker with a custom command never restarts for a version: that would end the container, and lose the old JARs.
 is_restart_due() {
     [ "$has_custom_command" != yes ] && find_application fails_only_here || return
     read_line "$WORKER/delay"
@@ -71,7 +72,7 @@ restart_for_version() {
     if [ "$restart_delay" -lt "$LONGEST_RESTART_INTERVAL" ]; then replace_file "$WORKER/delay" $((2 * restart_delay)); fi
     replace_file /tmp/restart "the deployed version of $failed_name does not start in this process"
 }
-# Call it after an attempt, while the worker is leaving the load balancer or has left it.
+# Restarts the worker, or returns it to the load balancer. Call it after an attempt, while /tmp/worker/leaving exists.
 restart_or_return() {
     if [ "$needed_turn" = restart ] && [ -e "$WORKER/drained" ]; then
         restart_for_version
@@ -92,7 +93,7 @@ is_follow_due() {
     if [ "$record" != "$attempted_record" ]; then schedule_record; fi
     if [ -e "$WORKER/leaving" ] && [ -n "$needed_turn" ]; then has_no_traffic; else [ "$round_at" -ge "$follow_at" ]; fi
 }
-# The time between attempts grows, because each failed one leaves classes in the heap.
+# The time between attempts doubles, because each failed attempt leaves classes in the heap.
 stay_behind() {
     behind_since=${behind_since:-$round_at}
     if [ "$follow_delay" -lt "$FULL_ROUND_INTERVAL" ]; then follow_delay=$((2 * follow_delay)); fi
@@ -127,7 +128,7 @@ run_follower_round() {
     round_at=$(now) has_changed=no
     if update_record; then unread_since=''; else unread_since=${unread_since:-$round_at}; fi
     if is_follow_due; then try_to_follow; fi
-    # The lock that would delay the report may be gone by now.
+    # Read the keys again, because the deployment's lock, which delays this worker's report, may be gone by now.
     if [ "$has_changed" = yes ] && has_core_row "$KEY_LOCK."; then read_core_keys; fi
     take_turn "$needed_turn"
     set_flag /tmp/health/no-record [ $((round_at - ${unread_since:-$round_at})) -ge "$FOLLOW_SECONDS" ]
@@ -135,7 +136,7 @@ run_follower_round() {
     publish_report
     if [ "$has_changed" = yes ]; then prune_downloads; fi
 }
-# The first wave of downloads has no delay, so its workers watch a deployment closely. The others add no load.
+# Only the workers that download in the first wave poll quickly during a deployment, so that the others add no load.
 watches_deployment() {
     has_core_row "$KEY_LOCK." && rank_worker && [ "$worker_rank" -lt "$CORE_MAX" ]
 }

@@ -12,14 +12,14 @@ restrict_keys() {
     AETHER_API_KEYS="$(printf %s "$AETHER_API_KEYS" |
         awk -v only_role=VIEWER -f "$SUPERVISOR/common/complete-keys.awk")$own_key:supervisor:service:ADMIN"
 }
-# Call it in the node's subshell. A core node may still send to this address, so the worker listens on a neighboring port.
+# A core node may still send to this address, so the worker uses a neighboring port. Call this in the node's subshell.
 isolate_node() {
     export CORE_MAX=1 CLUSTER_PORT=$((CLUSTER_PORT ^ 1))
     export CLUSTER_PEERS="$NODE_ID:127.0.0.1:$CLUSTER_PORT"
     export PEERS="$CLUSTER_PEERS"
     add_agent standalone "$STANDALONE_REPORT"
 }
-# Prints why the node will never commit a write, or fails.
+# Prints why the standalone agent has failed, in which case no write will ever commit. Returns 1 if it has not failed.
 explain_standalone_agent() {
     grep -s -m 1 -vx -e loaded -e applied "$STANDALONE_REPORT" && return
     is_live 127.0.0.1 && [ ! -s "$STANDALONE_REPORT" ] && echo 'the command does not pass JAVA_TOOL_OPTIONS to Java'

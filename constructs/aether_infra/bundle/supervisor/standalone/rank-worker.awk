@@ -1,9 +1,9 @@
 # Print `RANK QUEUE VERDICT FAILED SWITCHING...` for the worker `own`. The turns of the `ignored` workers do not count.
 #
 # RANK       how many workers have a lower id
-# QUEUE      how many of those serve another generation than `generation`, and so may want a turn too
-# VERDICT    `free` or `taken`, for whether it may ask for a turn. Once it has asked: `granted`, `taken` if it must
-#            give way, or `contested` if another worker must
+# QUEUE      how many of those serve a generation other than `generation`, and so may want a turn too
+# VERDICT    before `own` asks for a turn: `free` if it may ask, or else `taken`. Once it has asked: `granted`, `taken`
+#            if it must give way, or `contested` if another worker must give way
 # FAILED     how many workers have failed
 # SWITCHING  the ids of the others that have asked for a turn
 
@@ -18,7 +18,7 @@ function count_peer(id,    is_earlier) {
     switching++
     earlier_switching += is_earlier
 }
-# A quarter of the workers may be away, and at least one.
+# A quarter of the workers, but at least one, may be out of the load balancer at a time.
 function judge_turn(    turns) {
     turns = int((serving + switching + 1) / 4)
     if (turns == 0) turns = 1

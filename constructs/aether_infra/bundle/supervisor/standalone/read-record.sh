@@ -1,7 +1,7 @@
 # Find out from the core nodes which applications a standalone worker must run.
 #
 # /tmp/worker/record    the last record that the worker has accepted
-# /tmp/worker/epoch     the core nodes' key `epoch` when they last had that record
+# /tmp/worker/epoch     the core nodes' key `epoch` at the last time that they had this record
 # /tmp/worker/GROUP:NAME/
 #     wanted            a line `ID ARTIFACT STAGE SHA1` for each JAR of the application; missing once it is deleted
 #     kept              exists if the core nodes have lost the application, instead of deleting it
@@ -31,7 +31,7 @@ read_core_keys() {
     fi
     [ -n "$core_keys" ]
 }
-# Returns as soon as the keys of the last core node have changed, and at the latest after about two seconds.
+# Returns as soon as the keys of the last queried core node change, or after about two seconds.
 await_changed_keys() {
     for _ in 1 2 3 4 5 6 7 8 9 10; do
         sleep "$POLL_INTERVAL"
@@ -48,7 +48,7 @@ has_core_row() { # its start
 has_core_key() { # key, value
     has_core_row "$1$TAB$2$NEWLINE"
 }
-# A deployment can still undo a record that it has not applied. Only a new worker takes one, because it has nothing else.
+# Prints the record of a quorum. An unapplied record can still be undone, so only a worker without a record accepts one.
 print_agreed_record() {
     find_quorum "$CORE_MAX"
     for host in $voter_hosts; do
@@ -64,8 +64,9 @@ list_applications() { # sets `applications` to their directories
 replace_file() { # file, content; a full disk keeps the old content
     echo "$2" >"$1.part" && mv "$1.part" "$1"
 }
-# The epoch changes when all core nodes restart. They may have lost their disks, and what their record lacks was then never
-# deleted. But no generation is lower than the time of the restart before it, so a lower one has come from their disks.
+# Returns 0 if a record descends from the worker's record, so that an application that it lacks was really deleted. The
+# epoch changes when all core nodes restart, and they may then have lost their disks. But no new generation is lower
+# than its epoch, so a lower generation has come from their disks.
 continues_record() { # record
     is_newer "$1" "$record" || return
     core_epoch=$(print_core_key "$KEY_EPOCH")
@@ -99,20 +100,20 @@ accept_record() { # record
     done
     replace_file "$WORKER/record" "$1" && record=$1
 }
-# Fails if the record cannot be read.
+# Accepts the core nodes' record if it has changed. Returns 1 if the record cannot be read.
 update_record() {
     query_next_core_node || return
     if ! has_core_key "$KEY_DESIRED" "$record"; then
         agreed_record=$(print_agreed_record) || return
-        # The epoch must come from a node that has this record.
+        # Wait until the queried node has the agreed record, because the epoch must come from a node that has it.
         [ "$agreed_record" = 0 ] || has_core_key "$KEY_DESIRED" "$agreed_record" || return 0
         [ "$agreed_record" = "$record" ] || accept_record "$agreed_record" || return
     fi
     confirm_epoch
 }
 
-# Prints `runs` or `fails` for what an application does on the core nodes, or nothing if that is unknown. It is also down
-# for a moment during an update and after a restart, but the leader then does not report it as stalled.
+# Prints `runs` or `fails` for an application on the core nodes, or nothing if that is unknown. `fails` requires that
+# the leader reports it as stalled, because an application is also briefly down during an update and after a restart.
 query_application() { # name
     for host in $voter_hosts; do
         request "$REQUEST_TIMEOUT" "http://$host:$HEALTH_PORT/metrics.txt" 2>/dev/null

@@ -34,7 +34,7 @@ find_worker_address() {
     worker_address=$(awk -v peer="${core_address:-$queried_host}" \
         -f "$SUPERVISOR/standalone/nearest-address.awk" /proc/net/fib_trie 2>/dev/null)
 }
-# Sets `worker_report`, `public_report` for the health port, and `headline` to the parts that are written at once.
+# Sets `worker_report`, `public_report` for the health port, and `headline`: the fields whose change is written at once.
 compose_report() {
     worker_state=starting worker_reason=''
     if [ -e /tmp/health/serving ]; then
@@ -60,7 +60,7 @@ compose_report() {
 are_core_nodes_steady() {
     is_serving "$queried_host" && [ "$(count asks_for_quiet)" = 0 ]
 }
-# The writes of all workers could also disturb the instances that a deployment starts. The keys can be minutes old.
+# Reports wait during a deployment, whose starting instances they could disturb. `core_keys` can be minutes old.
 may_write_to_core() {
     [ -n "$core_keys" ] && ! has_core_row "$KEY_LOCK." && are_core_nodes_steady && read_core_keys && ! has_core_row "$KEY_LOCK."
 }
@@ -78,13 +78,13 @@ publish_report() {
     written_headline=$headline written_at=$(now)
     write_report "$worker_report"
 }
-# Problems can come and go, so they wait longer than a report that has not arrived.
+# A new headline is due at once, and a lost report after WRITE_TIMEOUT. Problems come and go, so they wait longer.
 is_report_due() {
     if [ "$headline" != "$written_headline" ]; then return; fi
     if has_core_row "$KEY_WORKER.$NODE_ID$TAB${headline%%;*};"; then set -- "$PROBE_INTERVAL"; else set -- "$WRITE_TIMEOUT"; fi
     [ "$(seconds_since "$written_at")" -ge "$1" ]
 }
-# This tells a scale-in from a worker that is cut off, so it does not wait for the end of a deployment.
+# Reports `stopped`, even during a deployment, because only that distinguishes a scale-in from a worker that is cut off.
 withdraw_report() {
     read_line "/tmp/health/$NODE_ID.txt" || return
     withdrawn_report="${line%% *} stopped $(now)"

@@ -10,7 +10,7 @@ list_slices() { # version, optional last stage
         if [ "$stage" != - ] && [ "$stage" -le "${2:-$stage}" ]; then echo "$artifact"; fi
     done
 }
-# Sets `listed_slices` to those that have an instance in any state, and `active_slices`.
+# Sets `listed_slices` to the slices with an instance in any state, and `active_slices` to those with an active one.
 read_own_slices() {
     response=$(get 127.0.0.1 "$API_SLICES") && response=$(printf %s "$response" | json_rows) || return
     response=$(echo "$response" | awk -f "$SUPERVISOR/standalone/own-slices.awk")
@@ -35,7 +35,7 @@ start_stage() { # id, slices
         if is_blueprint_gone "$1" || [ "$(seconds_since "$sent_at")" -ge "$JOIN_TIMEOUT" ]; then return 1; fi
     done
 }
-# A slice fails if it starts together with one that it calls.
+# Starts the slices stage by stage, because a slice fails if it starts together with a slice that it calls.
 start_version() { # version
     log "starting ${1%% *}"
     for last_stage in $(echo "$1" | cut -d ' ' -f 3 | grep -vx -e - | sort -nu); do
@@ -43,8 +43,8 @@ start_version() { # version
     done
     pause "$PUBLISH_SECONDS"
 }
-# The record has no stages for a blueprint with `resources.toml`, or from another tool. But Aether's Maven plugin lists
-# each slice after those that it calls.
+# The record has no stages for a blueprint that has `resources.toml`, or comes from another tool. Its slices can still
+# start one by one, because Aether's Maven plugin lists each slice after the slices that it calls.
 has_unordered_slices() { # version
     [ "$(list_slices "$1" 0 | grep -c .)" -gt 1 ]
 }
@@ -56,7 +56,7 @@ start_in_order() { # version
     done
     pause "$PUBLISH_SECONDS"
 }
-# Prints nothing if no instance has failed, as when one hangs.
+# Prints the cause of the last failed instance, or nothing if no instance has failed, for example because it hangs.
 explain_failed_start() { # the time at which it began
     get 127.0.0.1 "$API_EVENTS?since=$(date -u -d "@$1" +%FT%TZ)" | json_rows |
         LC_ALL=C awk -f "$SUPERVISOR/standalone/failure-cause.awk"
@@ -71,7 +71,7 @@ await_stop() { # slices
     done
     return 2
 }
-# A slice that the remaining version has too keeps running.
+# Stops a version, except for the slices that the remaining version also has.
 stop_version() { # version, optional remaining version
     log "stopping ${1%% *}"
     remaining_slices=${2:+$(list_slices "$2")}
@@ -82,6 +82,6 @@ stop_version() { # version, optional remaining version
         return
     fi
     await_stop "$2" && return
-    # Aether's slice scaler can detach a slice from its blueprint.
+    # The slice autoscaler can detach a slice from its blueprint, so apply the blueprint again, and then delete it.
     [ $? = 1 ] && send_slices "$@" && delete_blueprint "$1" && await_stop "$2"
 }

@@ -6,5 +6,5 @@
     sub(/:[[(^~=<>]+/, ":")
     sub(/[,#\r].*/, "")
 }
-# The coordinates become the names of files.
+# The coordinates become file names, so only safe characters are accepted.
 has_libraries && $1 ~ /^[A-Za-z0-9_.-]+:[A-Za-z0-9_.-]+:[A-Za-z0-9_.-]+$/ { print $1 }

@@ -43,7 +43,8 @@ prepare_node tail
 mkdir -p "$WORKER/jars"
 mkdir -p "/tmp/health${LIVENESS_PATH%/*}" && touch "/tmp/health$LIVENESS_PATH" # see `liveness_port` in cluster/cluster.py
 write_settings
-# A new container would need the core nodes, so the worker restarts in place. A custom command may leave processes behind.
+# The worker restarts in place, because a new container would need the core nodes. With a custom command, which may
+# leave processes behind, the container exits instead.
 while :; do
     run_worker "$@"
     if [ -e /tmp/joined-once ]; then restarts=0; else restarts=$((restarts + 1)); fi

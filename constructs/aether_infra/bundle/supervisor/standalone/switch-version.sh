@@ -2,13 +2,13 @@
 #
 # Each of these files in /tmp/worker/GROUP:NAME/ has a version:
 #
-#     running         the version that serves, until after its stop. Without a predecessor, from before its start
-#     beside          the new version until it has started beside that one, and then the old one until it has stopped.
+#     running         the version that serves. It stays until it has stopped. A first version is here before it starts
+#     beside          the new version while it starts beside `running`, and then the old version until it has stopped.
 #                     So it is always safe to stop this version, wherever a switch was interrupted
-#     served          the last one that has started. The worker returns to it if a new one fails
-#     failed          has failed in this process. Aether remembers a failed resource, so only a new process may help
-#     suspected       a new process has tried it first, and has not started any version since
-#     excused         has failed here, and on the core nodes too
+#     served          the last version that has started. The worker returns to it if a new version fails
+#     failed          a version that has failed in this process. Aether remembers a failed resource until a restart
+#     suspected       the version that a new process has tried first, if no version has started since
+#     excused         a version that has failed on this worker, and on the core nodes too
 #
 # The file `cause` says why the version in `failed` has failed: see `failure-cause.awk`. It is empty if the attempt
 # failed before the start, which says nothing about the version.
@@ -48,7 +48,7 @@ note_failure() { # directory; always fails
     return 1
 }
 
-# The CLI has compared the coordinates too, but this worker may have skipped a version.
+# Returns 0 if both versions can run side by side. The CLI has checked that, but this worker may have skipped a version.
 can_overlap() { # directory
     read -r old_id _ <"$1/running" && read -r new_id _ <"$1/wanted" || return
     [ "$REPAIRS" = on ] && [ "$old_id" != "$new_id" ] || return
@@ -62,7 +62,7 @@ ask_to_stop_first() { # directory, reason
     log_once "the worker must leave the load balancer and stop ${1##*/} to update it, because $2"
     needed_turn=switch
 }
-# Sets `start_function`. Fails if the old version must stay for now.
+# Sets `start_function`. Returns 1 if the old version must keep running for now.
 choose_start() { # directory
     start_function=start_alone
     runs_version "$1/running" || return 0
@@ -85,19 +85,19 @@ start_beside() { # directory
     start_file "$1/beside" "$(cat "$1/wanted")" &&
         mv "$1/running" "$1/running.old" && mv "$1/beside" "$1/running" && mv "$1/running.old" "$1/beside"
 }
-# A version can end Java, or break it for the old version too. The next process then starts with the old one.
+# A version can crash Java, or break the old version too. So it is marked `suspected`, and the next process skips it.
 start_alone() { # directory
     if [ ! -e "$WORKER/generation" ] && [ -e "$1/served" ] && ! is_wanted "$1/served"; then
         ! is_wanted "$1/suspected" && cp "$1/wanted" "$1/suspected" || return
     fi
     stop_file "$1/beside" && start_file "$1/running" "$(cat "$1/wanted")"
 }
-# Fails if no version runs.
+# Starts the last version that served, unless a version runs. Returns 1 if no version runs afterwards.
 return_to_served() { # directory
     if runs_version "$1/running"; then return; fi
     [ -e "$1/served" ] && ! is_wanted "$1/served" && start_file "$1/running" "$(cat "$1/served")" && rm -f "$1/suspected"
 }
-# If the core nodes do not say whether they run the application, their last word counts.
+# Returns 0 if the application also fails on the core nodes. If they do not say, their last answer counts.
 excuse_failure() { # directory
     case $(query_application "${1##*/}") in
     fails) cp "$1/wanted" "$1/excused" && rm -f "$1/served" "$1/failed" ;;
@@ -107,11 +107,11 @@ excuse_failure() { # directory
     echo "${1##*/}" >"$WORKER/lacks"
     return 1
 }
-# Succeeds only if the failure is excused. A worker that runs an old version is still behind.
+# Goes back to the old version if it can. Returns 0 only if the failure is excused, as an old version is still behind.
 recover_application() { # directory
     read_own_slices && ! return_to_served "$1" && excuse_failure "$1"
 }
-# Fails if the worker is still behind.
+# Downloads and starts the wanted version. Returns 1 if the worker is still behind.
 replace_version() { # directory
     failure_cause=''
     if [ -e "$WORKER/generation" ] && has_lost_application "$1"; then touch "$WORKER/leaving"; fi

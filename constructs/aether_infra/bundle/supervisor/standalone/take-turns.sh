@@ -1,8 +1,8 @@
-# Standalone workers take turns to leave the load balancer, for a restart or for a switch that stops first.
+# Standalone workers take turns to leave the load balancer, for a restart or to stop an old version before the new one.
 #
-# A worker reports the state `switching`, and leaves once it has read that report back and few enough others have that
-# state. The core nodes order the reports, so of two workers at least one sees the other. A worker that cannot report
-# keeps serving.
+# A worker reports the state `switching`. It leaves once it has read that report back, and few enough other workers are
+# switching. The core nodes order the reports, so of any two workers at least one sees the other. A worker that cannot
+# report keeps serving.
 #
 # /tmp/worker/turn     exists from that report until the worker serves again, also while Java restarts
 # /tmp/worker/leaving  tells the watcher to fail the health check
@@ -21,7 +21,7 @@ rank_worker() {
 $ranking
 END
 }
-# A worker that is cut off during its turn can never report the end of it.
+# Ignores turns that last longer than TURN_TIMEOUT, because a worker that is cut off never reports the end of its turn.
 note_stuck_workers() {
     if [ "$switching_workers" != "$last_switching_workers" ] || [ -z "$switching_since" ]; then
         last_switching_workers=$switching_workers switching_since=$round_at
@@ -32,7 +32,7 @@ note_stuck_workers() {
 await_turn() { # `switch` or `restart`
     rank_worker
     note_stuck_workers
-    # What keeps another worker from starting, such as a database, would also cost this one its running versions.
+    # No worker restarts while another has failed: the cause, such as a database, could keep this one from starting too.
     if [ -z "$core_keys" ] || { [ "$1" = restart ] && [ "$failed_workers" != 0 ]; }; then turn_verdict=taken; fi
     case $turn_verdict in
     free)

@@ -1,4 +1,4 @@
-# The watcher of a standalone worker: decide whether it gets traffic or restarts. No core node has a part in that.
+# The watcher of a standalone worker: decide whether the worker gets traffic or restarts, without asking a core node.
 #
 # /tmp/connected      exists once the process accepts blueprints
 # /tmp/worker/failed  exists from a failure until the worker serves again
@@ -9,7 +9,7 @@
 #   STUCK_TIMEOUT WORKER
 # Sets: nothing
 
-# Sets `silent_since`. The time of an overload does not count, because a restart would leave the load to fewer nodes.
+# Sets `silent_since`. Time under overload does not count, because a restart would leave the load to fewer nodes.
 observe_management_port() {
     if is_live 127.0.0.1; then
         silent_since=''
@@ -21,13 +21,13 @@ observe_management_port() {
 # Sets `worker_condition`:
 #
 #   booting        the process does not accept blueprints yet
-#   unrecognized   it never will, because the agent has failed
-#   loading        it has not yet run some version of each application
-#   running        it has. It may be behind by now, or too busy for its management API
-#   switching      its keeper wants it out of the load balancer: see `take-turns.sh`
-#   lacking        it cannot start an application that the core nodes run
-#   hung           its management API has not responded for long, so it cannot follow the record
-#   dead           it does not respond, and does no work
+#   unrecognized   the process will never accept blueprints, because the agent has failed
+#   loading        the process has not yet run some version of each application
+#   running        the process has run each application. It may be behind by now, or too busy for its management API
+#   switching      the keeper wants the worker out of the load balancer: see `take-turns.sh`
+#   lacking        the process cannot start an application that the core nodes run
+#   hung           the management API has been silent for BUSY_TIMEOUT, so the worker cannot follow the record
+#   dead           the process does not respond, and does no work
 observe_worker() {
     if [ ! -e /tmp/connected ] && accepts_blueprints; then touch /tmp/connected; fi
     if [ ! -e /tmp/connected ]; then
@@ -54,7 +54,7 @@ is_starting_slowly() { # seconds since its launch
     if [ "$1" -ge $((START_SECONDS - DEAD_TIMEOUT)) ] && is_working; then last_worked_at=$observed_at; fi
     [ -n "$last_worked_at" ] && [ $((observed_at - last_worked_at)) -lt "$DEAD_TIMEOUT" ] && [ "$1" -lt "$BUSY_TIMEOUT" ]
 }
-# Load balancers keep sending requests for this long.
+# Returns 0 while load balancers may still send requests to a worker that has stopped serving.
 is_draining_worker() {
     [ -n "$served_at" ] && [ $((observed_at - served_at)) -lt $(((DRAIN_CHECKS + 1) * INTERVAL_SECONDS)) ]
 }

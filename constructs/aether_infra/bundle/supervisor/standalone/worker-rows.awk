@@ -5,5 +5,5 @@ function print_jar(id, artifact, instances, stage, sha1) {
     if (artifact != id) print without_version(id), id, artifact, (instances > 0 ? stage : "-"), sha1
 }
 
-# The fields become the names of files.
+# The fields become file names, so only safe characters are accepted.
 /^current [A-Za-z0-9_.: -]*$/ { print_jar($2, $3, $4, $5, $6) }

@@ -3,12 +3,12 @@
 # Reads: nothing
 # Sets: DOWNLOAD_STAGGER FAILED_VERSION_TIMEOUT LONGEST_RESTART_INTERVAL POLL_INTERVAL TURN_STAGGER
 
-# Between two workers that ask for a turn.
+# The time between two workers' requests for a turn.
 TURN_STAGGER=3
 # The workers spread the starts of their downloads over at most this time.
 DOWNLOAD_STAGGER=20
-# A version fails only on this worker. The worker then restarts, and doubles the wait up to the longest interval.
+# The wait before a restart if a version fails only on this worker. Each restart doubles it, up to the longest interval.
 FAILED_VERSION_TIMEOUT=120
 LONGEST_RESTART_INTERVAL=1920
-# Between two checks of a slice that is starting or stopping, or of the keys during a deployment.
+# The time between two checks of a slice that is starting or stopping, or of the keys during a deployment.
 POLL_INTERVAL=0.2

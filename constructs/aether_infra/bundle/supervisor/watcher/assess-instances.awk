@@ -5,7 +5,7 @@
 #   RUNS_ALL     the node runs every active slice, or another version of it
 #   IS_COMPLETE  no slice lacks an instance that the node could run
 #   LOADED       the number of slices that the node has loaded
-#   HAS_LOST     Aether lists an instance on the node as active that is not loaded, and so will never start it
+#   HAS_LOST     Aether lists an instance on the node as active although it is not loaded, and so will never start it
 #   IS_NEEDED    the node has the only active instance of a slice
 #   INACTIVE     the slices whose instance on the node is lost, lags behind an active one, or is missing although every
 #                core node should have one.

@@ -17,13 +17,13 @@ is_voting_member() {
 can_elect() {
     if [ "$has_joined" = no ]; then [ "$live_peers" -ge $((size - 1)) ]; else are_enough_peers "$live_peers"; fi
 }
-# Prints the node's state.
+# Prints the node's state:
 #
-#   dead         it does not respond
-#   unknown      it responds, but not with an API that this supervisor can manage
-#   busy         its management API does not respond, but it is working, and the others have not dropped it
-#   connected    a majority of the core nodes has the same leader, and knows this node
-#   isolated     a quorum is running without it
+#   dead         the node does not respond
+#   unknown      the node responds, but not with an API that this supervisor can manage
+#   busy         its management API does not respond, but Java is working, and the peers have not dropped the node
+#   connected    a quorum of the core nodes has the same leader, and lists this node
+#   isolated     a quorum is running without this node
 #   leaderless   enough core nodes run for an election, but there is no leader
 #   alone        too few core nodes run
 classify_node() {
@@ -68,7 +68,7 @@ describe_failure() {
     alone) echo "it has no quorum, and reaches $live_peers of the other core nodes" ;;
     esac
 }
-# A process that starts is often too busy for the first requests.
+# A starting process is often too busy to respond to the first requests.
 describe_silence() {
     if [ "$state" = unknown ] && [ "$state_seconds" -ge "$INTERVAL_SECONDS" ]; then
         echo 'the management API is unknown, or rejects the key'

@@ -1,4 +1,4 @@
-# Decide what to do about a node, from nothing but one snapshot: see `take_snapshot` in `decide-node.sh`.
+# Decide what to do about a node. The only input is one snapshot: see `take_snapshot` in `decide-node.sh`.
 # The log has the snapshot of every restart, so `echo SNAPSHOT | awk -f decide-node.awk` repeats that decision.
 #
 # Prints `yes` or `no`, for whether the node gets traffic, and then an action, unless the node must wait:
@@ -7,8 +7,8 @@
 #   proceed          a rolling update may continue, though the node has not joined
 #   fall-back        rely on the node's own health checks
 #   restart REASON   restart the node
-#   repair REASON    restart it in the same container, which is faster
-#   reform REASON    the same, but the other core nodes restart too, and form a new cluster
+#   repair REASON    restart the node in the same container, which is faster
+#   reform REASON    like `repair`, but the other core nodes restart too, and form a new cluster
 
 function is(name) {
     return fact[name] == "yes"
@@ -24,13 +24,13 @@ function is_drained() {
     return number("idle") >= number("drain")
 }
 
-# Whether the node can respond for every application. It needs routes and links only to forward.
+# Returns true if the node can respond for every application. It needs routes and links only to forward requests.
 function has_applications() {
     if (is("suspended")) return 0
     return is("runs-all") || !(is("lost-routes") || is("lacks-link"))
 }
-# One at a time, and the first core node last: the others find each other through it. A node that has had its turn
-# waits for all others. While a core node is away, a restart costs the quorum, so the election gets more time.
+# The nodes restart one at a time, the first core node last, because the others find each other through it. After its
+# restart, a node waits for all others. While a core node is down, a restart costs the quorum, so the wait doubles.
 function seconds_until_turn(    turns) {
     turns = number("restarts") ? number("size") : number("later") + 1
     if (is("joined") && number("peers") < number("size") - 1) turns *= 2
@@ -56,8 +56,8 @@ function decide_dead() {
 function decide_busy() {
     if (seconds >= timeout && !is("overloaded")) return "restart its management API does not respond"
 }
-# A core node does not join without a slice that the others run, so that a rolling update stops there. It joins without an
-# application that runs nowhere in the end, so that an update can repair that.
+# A core node does not join without a slice that the other nodes run, so that a rolling update stops at this node. After
+# the timeout, it joins without an application that runs nowhere, so that an update can fix that application.
 function decide_joining() {
     if (!is("runs-all") && (is("lacked-slice") || seconds < timeout)) return
     if ((is("complete") && has_applications()) || seconds >= timeout) return "join"
@@ -66,11 +66,11 @@ function decide_connected() {
     if (!is("joined")) return decide_joining()
     if (number("resize") && is_drained()) return "restart the cluster gets " fact["resize"] " core nodes"
 }
-# Aether never reconnects, and some processes never become active.
+# An isolated node must restart, because Aether never reconnects, and some processes never become active.
 function decide_isolated() {
     if (has_lasted(timeout)) return (is("joined") ? "repair" : "restart") " the core nodes run without it"
 }
-# Of the new processes, only that of the first core node proposes a leader (`LeaderManager`).
+# While the first core node is down, no restart helps: no other new process proposes a leader (`LeaderManager`).
 function decide_leaderless() {
     if (is("no-first") || seconds_until_turn() > 0 || !is_drained()) return
     return (is("joined") ? "repair" : "restart") " a quorum of the core nodes runs, but has no leader"
@@ -80,7 +80,7 @@ function decide_repair() {
 }
 function decide_action() {
     if (state == "dead") return decide_dead()
-    # Later releases never accept a node id again, so a restart would remove the node permanently.
+    # Later versions of Aether never accept a node id again, so a restart would remove the node permanently.
     if (state == "unknown") return seconds >= timeout ? "fall-back" : ""
     if (is("no-dns") && is("joined")) return # a new process would not find the others
     if (state == "busy") return decide_busy()

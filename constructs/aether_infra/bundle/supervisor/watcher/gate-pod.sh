@@ -1,5 +1,5 @@
-# Decide whether a core node's pod is ready. A ready pod gets traffic, and lets Kubernetes stop the next one. From 1.37,
-# it replaces every outdated pod that is not ready.
+# Decide whether a core node's pod is ready. A ready pod gets traffic, and lets Kubernetes stop the next pod. From
+# version 1.37, Kubernetes replaces every outdated pod that is not ready.
 #
 # Reads: DRAIN_CHECKS HEALTH_PORT INTERVAL_SECONDS MANAGEMENT_PORT PASSING_UPDATE_TIMEOUT REQUEST_TIMEOUT SLOT_REVISION
 #   core earlier has_joined is_cut_off listed next_size others own_host state
@@ -8,7 +8,7 @@
 ROLLOUT_FILE=/tmp/rollout    # `keep-notes.sh` carries it to the next pod
 PEERS_FILE=/run/aether/peers # the current list
 
-# Kubernetes updates no pod before the new ones are ready. A container that restarts gets the new list.
+# Kubernetes updates no pod before the added pods are ready, so a container restarts itself to get the longer peer list.
 has_old_peer_list() {
     [ -e "$PEERS_FILE" ] || return
     listed=$(grep -o '[^,]*' "$PEERS_FILE" | wc -l)
@@ -23,7 +23,8 @@ record_rollout() {
 read_rollout() {
     [ -s "$ROLLOUT_FILE" ] && read -r stopped_revision stopped_peers <"$ROLLOUT_FILE"
 }
-# A voter is stopped while another node is down only if the user has accepted that. Its next pod needs no more peers.
+# An update stops a voter while another node is down only if the user has accepted that. So the new pod needs only as
+# many voting peers as the old pod had.
 is_loss_accepted() {
     read_rollout && [ "$stopped_revision" != "$SLOT_REVISION" ] && [ "$(count is_member)" -ge "$stopped_peers" ]
 }
@@ -35,7 +36,7 @@ fails_with() { # text in the error of wget, URL
     feed_watchdog "$REQUEST_TIMEOUT"
     LC_ALL=C timeout "$REQUEST_TIMEOUT" wget -O /dev/null "http://$2" 2>&1 | grep -q "$1"
 }
-# The name of a pod that is not scheduled does not exist. Its own name shows that the name server works.
+# The DNS name of an unscheduled pod does not exist. Resolving this pod's own name proves that the name server works.
 has_no_address() { # host
     resolve_host "$1" >/dev/null
     [ $? = 2 ] && [ ! -e /tmp/health/dns ] && resolve_host "$own_host" >/dev/null
@@ -48,14 +49,14 @@ is_down() { # host
         fails_with refused "$1:$MANAGEMENT_PORT/" || has_no_address "$1"
     fi
 }
-# The rule of `quorum.py`. This node counts as up.
+# Returns 0 if the core node on that host may stop, by the rule of `quorum.py`. This node counts as up.
 may_stop() { # host
     if is_down "$1" || is_quorum "$(count is_down)" "$core"; then return; fi
     for host in $others; do
         [ "$host" = "$1" ] || is_member "$host" || return
     done
 }
-# Sets `next_pod` to the one that Kubernetes would replace next, or fails if none can be outdated.
+# Sets `next_pod` to the pod that Kubernetes would replace next. Returns 1 if all earlier pods have this revision.
 find_next_pod() {
     next_pod=''
     for host in $earlier; do
@@ -71,7 +72,7 @@ may_become_ready() {
     fi
     forget_note "$ROLLOUT_FILE"
 }
-# A voter that lacks an application leaves the load balancer only if Kubernetes may replace it.
+# Kubernetes may replace an unready pod, so a voter that lacks an application stays ready unless all its peers serve.
 must_stay_ready() {
     [ "$has_joined" = yes ] && [ -e /tmp/health/member ] && [ "$(count is_serving)" -lt $((core - 1)) ]
 }
@@ -81,8 +82,8 @@ is_cluster_down() {
     [ "$is_cut_off" = no ] || has_revision_worked || return
     [ "$(count is_member)" = 0 ] && is_quorum $(($(count is_down) + 1)) "$core"
 }
-# A cluster that is down needs its first pod, which Kubernetes replaces only while all later ones are ready. So each time
-# a node starts, they are ready for a few probes, although they cannot serve. No other pod can either.
+# A cluster that is down needs its first pod, which Kubernetes replaces only while all later pods are ready. So whenever
+# a node starts, the later pods report ready for a few probes. That loses no requests, because no pod can serve anyway.
 lets_update_pass() {
     last_started_peers=$started_peers started_peers=$(count is_live)
     if [ "$started_peers" -gt "${last_started_peers:-0}" ]; then passing_since=''; fi
@@ -100,14 +101,14 @@ is_pod_ready() {
         lets_update_pass
     fi
 }
-# Only our StatefulSet sets the revision.
+# Only the StatefulSet of the core nodes sets SLOT_REVISION.
 is_core_pod() {
     [ -n "$SLOT_REVISION" ]
 }
 should_be_ready() {
     if is_core_pod; then is_pod_ready; else [ -e /tmp/health/serving ]; fi
 }
-# A pod that fails its requests must leave at once.
+# Returns 0 before a planned restart, when the pod may drain slowly. A pod that fails its requests must leave at once.
 leaves_on_purpose() {
     [ "$state" = connected ] || return
     [ -e /tmp/health/stuck ] || [ -n "$next_size" ]

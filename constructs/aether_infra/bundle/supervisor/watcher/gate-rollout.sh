@@ -1,12 +1,12 @@
-# Tell a broken update from a cluster that is starting.
+# Distinguish a broken update from a cluster that is starting.
 #
-# A node that reaches no other one normally lets a rollout continue: the others may not exist yet, or need the update to
-# start. But if they were running when this node was stopped, the update has cut it off, and would do the same to them.
+# A node that reaches no peer normally lets a rollout continue: the peers may not exist yet, or may need the update to
+# start. But if they ran when this node was stopped, the update has cut this node off, and would cut them off too.
 #
 # Reads: CUT_OFF_TIMEOUT DEPARTURE_FILE HEALTH_PORT MANAGEMENT_PORT others
 # Sets: DEPARTURE_FILE
 
-# `keep-notes.sh` carries it to the next container.
+# `keep-notes.sh` copies this file to the node's next container.
 DEPARTURE_FILE=/tmp/departure
 
 record_departure() {
@@ -14,7 +14,7 @@ record_departure() {
         { printf '%s\n' "$(now)" "$MANAGEMENT_PORT $HEALTH_PORT $others" >"$DEPARTURE_FILE"; } 2>/dev/null
     fi
 }
-# Succeeds if a rollout must wait. An update that changes the addresses or ports cannot reach the old nodes.
+# Returns 0 if a rollout must wait. If the update has changed addresses or ports, unreachable peers are expected.
 misses_peers() { # number of other core nodes that respond
     [ -s "$DEPARTURE_FILE" ] || return
     if [ "$1" = 0 ] && [ "$(sed 1d "$DEPARTURE_FILE")" = "$MANAGEMENT_PORT $HEALTH_PORT $others" ] &&

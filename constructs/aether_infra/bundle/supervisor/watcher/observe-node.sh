@@ -4,7 +4,7 @@
 #   state
 # Sets: api can_write is_alive is_busy is_ready is_suspended leader lost_routes members
 
-# A request that fails says nothing new, so a node that is busy keeps its last `leader` and `members`.
+# A busy node can miss a request, so it keeps its last `leader` and `members`.
 observe_own_status() {
     is_alive=yes is_busy=no known_leader=$leader known_members=$members
     if [ "$api" = unknown ]; then
@@ -45,7 +45,7 @@ observe_node() {
     fi
     set_flag /tmp/unmanaged false # the node was only too busy for the probes
     observe_peers
-    # A node that loses its readiness also loses its leader.
+    # A node that stops being ready also loses its leader, so a ready node with a leader needs no readiness request.
     if [ "$is_ready" != yes ] || ! has_majority_leader; then observe_readiness; fi
     observe_quorum
 }
@@ -57,7 +57,7 @@ list_routes() { # host
 has_routes() { # host
     [ -n "$(list_routes "$1")" ]
 }
-# Sets `lost_routes` if the node has known a route that it no longer has, or has none while other nodes have some.
+# Sets `lost_routes` if the node lacks a route that it once had, or has no routes while other nodes have some.
 observe_routes() {
     routes=$(list_routes 127.0.0.1) || return
     known_routes=$(printf '%s\n' "$known_routes" "$routes" | grep . | sort -u)

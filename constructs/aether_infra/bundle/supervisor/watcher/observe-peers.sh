@@ -1,7 +1,7 @@
 # Find out whether the node is part of a quorum. Its own readiness means nothing after a network partition.
 #
-# A connection counts if both of its ends list each other. A peer that only responds proves nothing, and neither does
-# one that cannot be queried.
+# A connection counts only if each of its two nodes lists the other. A peer that merely responds proves nothing, and
+# neither does a peer that cannot be queried.
 #
 # Reads: API_METRICS FAST_INTERVAL NODE_ID SUPERVISOR TIMED_OUT UNOBSERVED_PEERS_TIMEOUT connections core core_peers
 #   has_quorum is_ready leader links live_peers members misses_connection position size
@@ -18,8 +18,9 @@ has_forwarding_workers() {
 has_vote() { # host
     has_flag "$1" member
 }
-# Two core nodes never reopen a lost connection, so the one later in the peer list restarts. But a node that loses most
-# of its peers at once can keep a dead connection (`CoreSwimHealthDetector.isLocalDisconnect`), and then it must restart.
+# Two core nodes never reopen a lost connection, so the node that is later in the peer list restarts. This node also
+# restarts if it alone still lists the connection, which can happen when it loses most of its peers at once
+# (`CoreSwimHealthDetector.isLocalDisconnect`).
 observe_stranger() { # id of a peer that does not list this node
     [ "$leader" = "$own_leader" ] && [ "$leader" != none ] || return
     if [ "$peer_position" -lt "$position" ] || has_line "$own_members" "$1"; then misses_connection=yes; fi
@@ -34,7 +35,7 @@ observe_status() { # id of the peer of the last `read_status`
         if [ "$leader" = "$own_leader" ]; then connections=$((connections + 1)); fi
     fi
 }
-# The peer may be too busy, or reject this node's API key during a rotation. Its supervisor still knows whether it votes.
+# A peer may be too busy, or reject this node's API key during a rotation. Its health port still says whether it votes.
 observe_without_status() { # id, host, exit status of the request
     if has_line "$own_members" "$1" && has_vote "$2"; then
         live_peers=$((live_peers + 1))
@@ -51,14 +52,14 @@ assume_connections() { # number
 # Sets these variables:
 #
 #   live_peers         the other core nodes that respond
-#   links              those that are connected to it
-#   witness            the host of one of them
-#   connections        those of them that name this node's leader
-#   led_peers          the most that name one and the same leader
+#   links              those of `live_peers` that are connected to this node
+#   witness            the host of one of `links`
+#   connections        those of `links` that name this node's leader
+#   led_peers          the largest number of peers that name the same leader
 #   unobserved_peers   the core nodes that this node lists, and that cannot be queried
 #   lacks_first        the first core node does not respond
-#   lacks_link         a peer is connected to a core node to which this one is not
-#   misses_connection  this node must restart to reconnect to one of them. It still votes, so all others must too
+#   lacks_link         a peer is connected to a core node to which this node is not
+#   misses_connection  this node must restart to reconnect to a peer. Set only while all peers vote, as this node does
 observe_peers() {
     live_peers=0 links=0 connections=0 unobserved_peers=0 misses_connection=no sees_leader=yes lacks_first=no
     own_leader=$leader own_members=$members peer_position=0 named_leaders='' linked_members='' witness=''
@@ -76,8 +77,9 @@ observe_peers() {
     if [ "$misses_connection" = yes ] && ! others_vote; then misses_connection=no; fi
 }
 
-# Only a majority of the core nodes can commit a write. But one that fails beside a forwarding worker blocks later ones
-# too: see `repair-writes.sh`. So Aether first gets the time to drop peers that are really gone.
+# Returns 0 if this node may trust its own member list. A test write proves that, because only a quorum can commit it.
+# But with a forwarding worker, a failed write blocks later writes too (see `repair-writes.sh`), so Aether first gets
+# time to drop the peers that are really gone.
 confirms_own_view() {
     doubted_since=${doubted_since:-$(now)}
     has_all_members=no
@@ -88,8 +90,8 @@ confirms_own_view() {
     fi
     write_probe "$(now)"
 }
-# Aether's failure detector also needs DNS, and then drops peers that are fine. A node that Aether has not
-# suspended still serves its own instances, and there may be no quorum anywhere to take over.
+# Aether's failure detector also needs DNS, and drops healthy peers while DNS fails. A node that is still ready keeps
+# serving its own instances, because there may be no quorum anywhere to take over.
 is_split_by_dns() {
     [ -e /tmp/health/dns ] && are_enough_peers "$live_peers" && [ "$is_ready" = yes ]
 }
@@ -111,8 +113,8 @@ observe_quorum() {
 read_leader_load() { # host; the leader sends its load to every node each second
     get "$1" "$API_METRICS" | json_get "load $leader *" | grep .
 }
-# Succeeds if a peer hears the leader, and this node does not. The leader will soon drop it and remove its instances,
-# and the requests that it then forwards hang.
+# Returns 0 if the leader's load reports reach a peer but not this node. The leader will soon drop this node and remove
+# its instances, and the requests that this node then forwards would hang.
 misses_leader() {
     [ "$sees_leader" = no ] && [ -n "$witness" ] || return
     own_load=$(read_leader_load 127.0.0.1) && witnessed_load=$(read_leader_load "$witness") || return

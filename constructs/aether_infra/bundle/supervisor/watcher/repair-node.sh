@@ -1,7 +1,7 @@
 # Decide whether it is this core node's turn to restart, because it lacks an instance or writes are failing.
 #
-# Aether can lose an instance, or a change of its state. It notices after 270 s at the earliest, and in some states never.
-# Its API cannot reset a single instance, so the node restarts while the others serve.
+# Aether can lose an instance, or a change of an instance's state. It notices that after 270 s at the earliest, and in
+# some states never. Its API cannot reset a single instance, so the node restarts while the other nodes serve.
 #
 # Reads: STARTING_INSTANCE_TIMEOUT STILL_LACKING_TIMEOUT can_repair can_write core earlier has_joined has_lost_instance
 #   inactive is_needed locks runs_all size state state_seconds
@@ -14,13 +14,13 @@ is_member() { # host
 others_vote() {
     [ "$(count is_member)" -ge $((size - 1)) ]
 }
-# A core node that votes stops only while all others do: see `cluster/quorum.py`. It withdraws before it checks again, so
-# that two nodes cannot count on each other.
+# Returns 0 if this node may stop. A voter may stop only while all other core nodes vote: see `cluster/quorum.py`. It
+# removes its own `member` flag and then checks again, so that two nodes cannot each count on the other.
 withdraw_vote() {
     if ! is_voting_member; then return; fi
     others_vote && leave_load_balancer && others_vote
 }
-# A lost instance is not starting: Aether still lists the one of the previous process.
+# A lost instance does not count as starting: it is an instance of the previous process that Aether still lists.
 may_be_starting_instance() {
     [ "$has_joined" = no ] && [ "$has_lost_instance" = no ] && [ "$state_seconds" -lt "$STARTING_INSTANCE_TIMEOUT" ]
 }
@@ -36,7 +36,7 @@ needs_repair() {
     if [ "$can_write" = no ]; then [ "$repairs_writes" = yes ]; else lacks_instance; fi &&
         ! is_overloaded 127.0.0.1 && [ "$(count is_overloaded)" = 0 ]
 }
-# One node at a time, in the order of the peer list. Each shows its flag for a while first, so no two can both be next.
+# The nodes restart in the order of the peer list. Each first shows `stuck` for a while, so two cannot both be next.
 is_next_to_repair() {
     for host in $earlier; do
         if has_flag "$host" stuck; then return 1; fi
@@ -46,8 +46,8 @@ is_next_to_repair() {
         { [ ! -e /tmp/health/serving ] || [ "$(count is_serving)" -gt 0 ]; }
 }
 observe_repair() {
-    # If a restart has not fixed the instance, only a node that stays out of the cluster tries again. Aether remembers a
-    # resource that has failed, such as the connection to a database, so only a new process can load the slice.
+    # If a restart has not brought the instance back, only a node that has not joined restarts again. Aether remembers a
+    # failed resource, such as a database connection, so only a new process can load the slice.
     if [ "$has_joined" = yes ] && [ "$runs_all" = yes ]; then can_repair=yes; fi
     if [ "$has_joined" = no ] && [ "${state_seconds:-0}" -ge "$STILL_LACKING_TIMEOUT" ]; then can_repair=yes; fi
     repairs_writes=no

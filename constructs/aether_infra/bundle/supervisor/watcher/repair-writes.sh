@@ -1,19 +1,19 @@
 # Decide whether this core node may restart, because the cluster does not accept writes.
 #
-# Without the repair `rounds`, Aether 1.0.0-alpha never repeats a vote (`RabiaEngine.checkPhaseStall`), so a round of its
-# consensus hangs if it began while too few core nodes ran, unless the nodes notice that they have lost the quorum. Each new
-# process lets the previous new one vote, until the round ends. So the core nodes take turns, also for a hang with any
-# other cause.
+# Without the repair `rounds`, Aether 1.0.0-alpha never repeats a vote (`RabiaEngine.checkPhaseStall`). So a consensus
+# round that began while too few core nodes ran hangs, unless the nodes notice that they have lost the quorum. Each
+# restarted node lets the node that restarted before it vote, until the round ends. The core nodes therefore restart one
+# at a time, whatever has caused the hang.
 #
-# The cluster's state is in the memory of the core nodes, and no instance can start without writes. So a node restarts
-# only if the others have everything that it has.
+# The cluster's state exists only in the memory of the core nodes, and no instance can start without writes. So a node
+# restarts only if the other nodes have the same state, and serve all of its slices.
 #
 # Reads: API_CONFIG_OVERRIDES API_LOADED_SLICES DISCONNECTED_TIMEOUT FAILING_WRITES_TIMEOUT KEY_LOCK KEY_PREFIX
 #   KEY_PROBE KEY_WORKER LOST_QUORUM_TIMEOUT READINESS_PATH STILL_FAILING_WRITES_TIMEOUT core has_joined has_quorum
 #   idle_seconds is_ready is_suspended others state
 # Sets: nothing
 
-# The last write before a hang may have reached only some nodes. Mostly it renews a lock or a report, and so is no loss.
+# Omits locks, test writes and worker reports, because the last such write before a hang may have missed some nodes.
 cluster_keys() { # host
     get "$1" "$API_CONFIG_OVERRIDES" | json_rows | grep "^$KEY_PREFIX" |
         grep -v -e "^$KEY_LOCK\." -e "^$KEY_PROBE\." -e "^$KEY_WORKER\." | sort
@@ -25,7 +25,7 @@ others_have_state() {
     own_keys=$(cluster_keys 127.0.0.1)
     [ -n "$own_keys" ] && [ "$(count has_same_state)" = $((core - 1)) ]
 }
-# The cluster's list of instances is frozen, so each node is asked for its own.
+# The cluster's list of instances is stale while writes hang, so each node is asked which slices it has loaded.
 loaded_slices() { # host
     response=$(get "$1" "$API_LOADED_SLICES") && printf %s "$response" | json_get 'slices *'
 }
@@ -36,7 +36,7 @@ others_serve_slices() {
         has_line "$served_slices" "$own_slice" || return
     done
 }
-# A node restarts at most twice. The second time, it lets the others go first.
+# A node restarts at most twice for failing writes. It waits longer the second time, so that the other nodes go first.
 has_waited_for_writes() {
     case $(grep -cs . /tmp/write-repairs) in
     '' | 0) write_patience=$FAILING_WRITES_TIMEOUT ;;
@@ -48,10 +48,11 @@ has_waited_for_writes() {
 may_repair_writes() { # `yes` if this process has joined the cluster, and so may receive requests
     has_waited_for_writes && others_have_state && { [ "$1" = no ] || others_serve_slices; }
 }
-# A process that has lost the quorum blocks the nodes that return. Either it takes their empty state while they take its
-# old one, and the election hangs, or a dead connection hides the loss from it, and writes hang. New processes restore the
-# applications from the record. A forwarding worker of 0.14.0 hides the loss from Aether, so the state survives, and the node
-# keeps running. That worker restarts when the core nodes return, which ends the round that hangs.
+# Returns 0 if the node must restart because it has lost the quorum. Its process would block the nodes that return:
+# either they swap states with it, empty for old, and the election hangs, or a dead connection hides the loss from it,
+# and writes hang. New processes restore the applications from the record.
+# A forwarding worker of 0.14.0 hides the loss from Aether, so the state survives, and the node keeps running. That
+# worker restarts when the core nodes return, which ends the hanging round.
 has_lost_quorum() {
     [ "$state" != isolated ] || return
     [ "$has_quorum" = no ] || [ "$is_suspended" = yes ] || return
@@ -62,7 +63,8 @@ has_lost_quorum() {
         [ "$idle_seconds" -ge "$LOST_QUORUM_TIMEOUT" ] && { [ "$has_quorum" = no ] || ! write_probe "$(now)"; }
     fi
 }
-# ECS replaces a task that has not joined for 100 s, even while the next node restarts. Joining needs writes.
+# ECS replaces a task that lacks /tmp/joined for 100 s, even while the next node restarts. Joining needs writes, so the
+# file stays while the nodes restart to repair them.
 close_rollout_gate() {
     [ -s /tmp/write-repairs ] || rm -f /tmp/joined
 }

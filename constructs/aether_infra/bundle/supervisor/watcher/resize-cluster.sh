@@ -16,7 +16,7 @@ lacks_this_node() { # host name
     listed=$(read_topology "$1" coreCount)
     [ "${listed:-$core}" -lt "$position" ]
 }
-# A leader whose list lacks this node would permanently demote it to a worker.
+# Waits until every peer has this node in its list. A leader that lacks it would permanently demote it to a worker.
 wait_until_listed() {
     if [ "$(count lacks_this_node)" = 0 ]; then return; fi
     report_unready "waiting until the other core nodes have restarted with this one in their list"
@@ -40,9 +40,9 @@ find_size() {
         if [ "${running_size:-$size}" -lt "$size" ] && [ "$position" -le "$running_size" ]; then size=$running_size; fi
     done
 }
-# By default, the cluster's repository expects each part of a JAR on three of the listed nodes. If two of those are missing,
-# as while the cluster grows, loading the JAR never ends (`ArtifactStoreImpl.resolveChunksFromStorage`). With a copy on every
-# node, any quorum is enough. On Kubernetes, a node gets a longer list before it gets new settings, so it adds this one itself.
+# By default, the cluster's repository expects each part of a JAR on three of the listed nodes. If two of those are
+# down, as while the cluster grows, loading the JAR hangs (`ArtifactStoreImpl.resolveChunksFromStorage`). With a copy on
+# every node, any quorum is enough. The supervisor adds this setting, as a pod gets the longer peer list first.
 set_replication_factor() {
     [ "$core" -le 3 ] || grep -qF '[dht.replication]' /tmp/aether.toml ||
         printf '%s\n' '[dht.replication]' "target_rf = $core" >>/tmp/aether.toml

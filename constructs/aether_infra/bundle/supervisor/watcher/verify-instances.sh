@@ -1,6 +1,6 @@
 # Find out which instances this node really runs, and tell the other nodes and the CLI.
 #
-# The states that 1.0.0-alpha lists can be wrong in both directions: see `applications/instances.py`.
+# Aether 1.0.0-alpha can list a running instance as starting, and a lost one as active: see `applications/instances.py`.
 #
 # Reads: API_LOADED_SLICES API_NODE_ROUTES API_SLICES FULL_ROUND_INTERVAL JOIN_TIMEOUT KEY_INACTIVE NODE_ID SUPERVISOR
 #   can_write core has_joined inactive is_complete is_ready locks observed_at record_copy should_serve state
@@ -17,17 +17,17 @@ $({ printf %s "$loaded" | json_rows; echo "$running" | sort; } |
     awk -v core="$core" -f "$SUPERVISOR/keeper/artifacts.awk" -f "$SUPERVISOR/watcher/assess-instances.awk")
 FIELDS
     if [ -n "$inactive" ]; then lacked_at=$observed_at; fi
-    # A slice is reported in its second round, because more writes during a start cause more wrong states.
+    # An inactive slice is reported only in its second round, because writes during a start cause more wrong states.
     if [ -z "$inactive" ] || [ "$inactive" = "$last_inactive" ]; then
         set_override "$KEY_INACTIVE.$NODE_ID" "${inactive:--}"
     fi
 }
-# A missing instance is not in `inactive` from when the autoscaler lowers the count until the leader has raised it again.
+# Remembers a missing instance, which leaves `inactive` if the autoscaler lowers the count, until the leader raises it.
 has_lacked_slice() {
     [ -n "$lacked_at" ] && [ $((observed_at - lacked_at)) -lt "$JOIN_TIMEOUT" ]
 }
 
-# A core node joins once the keeper has had its turn, and the applications of its record have been restored.
+# A core node joins only after the keeper's first round, and once the applications of its record have been restored.
 observe_restore() {
     [ -e /tmp/kept ] || is_complete=no
     read_record_copy
@@ -45,7 +45,7 @@ observe_applications() {
     last_instances=$instance_documents
     instance_documents=$state$(get_all "$API_SLICES" "$API_LOADED_SLICES" "$API_NODE_ROUTES") &&
         [ "$instance_documents" = "$last_instances" ] && is_steady && return
-    # A node that cannot tell what it runs has not joined.
+    # A node may not join while its instances are unknown, so `is_complete` is `no` until they have been observed.
     assessed_at=$observed_at is_complete=no
     if [ "$state" = connected ] && [ "$can_write" = yes ] && read_overrides; then
         if [ "$is_ready" = yes ]; then is_suspended=no; fi

@@ -1,20 +1,20 @@
 # The watcher of a running node: observe, decide, act.
 #
 # /tmp/health/serving  exists while the node can receive traffic; load balancers request this file
-# /tmp/health/ready    the same for Kubernetes, whose rolling updates also wait for it
-# /tmp/health/member   exists while a majority of the core nodes sees the node vote, even if it lacks an application
+# /tmp/health/ready    exists while the pod is ready; Kubernetes probes this file, and its rolling updates wait for it
+# /tmp/health/member   exists while a quorum of the core nodes sees the node vote, even if it lacks an application
 # /tmp/health/stuck    exists while the node is waiting to restart, because it lacks an instance or cannot write
 # /tmp/health/starting exists until the process has joined
-# /tmp/health/quiet    exists while a write could disturb its start
-# /tmp/connected       exists while a majority of the core nodes has the same leader as the node
-# /tmp/all-connected   exists while all of them do
+# /tmp/health/quiet    exists while a write could disturb the node's start
+# /tmp/connected       exists while a quorum of the core nodes has the same leader as this node
+# /tmp/all-connected   exists while all core nodes have that leader
 # /tmp/unmanaged       exists while the node's API is unknown, and only its own health checks count
 # /tmp/joined          exists once the next core node may be updated
 # /tmp/joined-once     exists once the node has joined its cluster
 # /tmp/restart         says why the main process must restart the node
 # /tmp/repair          exists if that restart must keep the container, which is faster
 # /tmp/reform          exists if the other core nodes restart too
-# /tmp/lacked-instance exists if the previous process lacked an instance, so that a restart has been tried
+# /tmp/lacked-instance exists if the previous process lacked an instance, which means that a restart has been tried
 #
 # Reads: API_DIALECT API_DRAIN FAST_INTERVAL INTERVAL_SECONDS NODE_ID START_SECONDS WRITE_TIMEOUT action can_write
 #   connections core has_joined inactive is_complete lacks_link leader leaderless_seconds live_peers locks members
@@ -34,12 +34,12 @@ restart() {
     exit
 }
 
-# On a busy leader, a node can return and report for duty within one round.
+# Reads the members again, because a node can return and go on duty during one round of a busy leader.
 is_still_away() ( # node id
     read_status 127.0.0.1 && ! has_line "$members" "$1"
 )
-# A leader that has stopped remains ON_DUTY in the cluster state. When it returns, it is assigned work before it has
-# synced, and never becomes active. So the next leader drains it.
+# A leader that has stopped remains ON_DUTY in the cluster state. When that node returns, it is assigned work before it
+# has copied the state, and never becomes active. So the next leader drains the stopped node.
 #
 # A write that hangs still commits when writes work again, and a late drain would evict the instances of a node that has
 # returned. `can_write` can be a minute old, so a test write goes first.
@@ -82,7 +82,7 @@ is_connected_to_all() {
     is_connected && [ "$connections" = $((core - 1)) ]
 }
 publish_state() {
-    # There is no decision if awk could not run.
+    # `should_serve` is empty if awk could not run. The flags then keep their values.
     if [ -n "$should_serve" ]; then accept_requests_if can_respond; fi
     if [ -n "$should_serve" ]; then serve_if [ "$should_serve" = yes ]; fi
     set_flag /tmp/health/member is_voting_member
@@ -99,7 +99,7 @@ is_about_to_change() {
     [ "$should_serve" = no ] || [ "$state" != connected ] || [ "$is_complete" = no ] || [ -n "$locks" ] ||
         [ "$lacks_link" = yes ] || [ -e /tmp/health/stuck ] || [ -e /tmp/health/dns ]
 }
-# `leaderless_seconds` only pauses while another node restarts. If it started again, no second node would get its turn.
+# `leaderless_seconds` pauses while another node restarts. If it were reset, no second node would get its turn.
 enter_state() { # state
     time=$(now)
     if [ "$state" = leaderless ] && [ ! -e /tmp/health/dns ]; then
@@ -136,7 +136,7 @@ observe_round() {
     if misses_peers "$live_peers"; then is_cut_off=yes; fi
     if has_lost_quorum; then is_quorum_lost=yes can_write=no; fi
 }
-# A watcher that replaces another one continues from the files of that one.
+# A watcher that replaces a failed watcher recovers its state from the files in /tmp.
 reset_observations() {
     started_at=$(now) state='' api=unknown has_joined=no is_ready=no has_quorum=no leader=none leaderless_seconds=0
     runs_all=yes is_complete=yes can_repair=yes stuck_seconds=0
