@@ -55,7 +55,7 @@ class AccessLogBucket(Construct):
         self._expire_logs(retention_days)
         policy = self._add_policy(after=block)
         self.name = policy.bucket
-        """The bucket's name. It is read from the policy, so that a load balancer that uses it waits for the policy."""
+        """The bucket's name. It comes from the policy, so a load balancer that uses the name waits for the policy."""
 
     def _expire_logs(self, retention_days: int) -> None:
         S3BucketLifecycleConfiguration(

@@ -17,7 +17,7 @@ RESERVED_PREFIXES: Final = ("amzn-s3-demo-", "sthree-")
 
 
 def shorten_bucket_name(name: str, *, limit: int) -> str:
-    """The start of a bucket's name, which S3 allows. A `bucket_prefix` has at most 37 characters."""
+    """Return a valid prefix for a bucket's name. A `bucket_prefix` has at most 37 characters."""
     return resource_name(allowed_name(name, *RESERVED_PREFIXES), limit=limit)
 
 

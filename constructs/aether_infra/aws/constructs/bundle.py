@@ -28,15 +28,15 @@ OBJECT_ACTIONS: Final = (
     "s3:PutObject",
     "s3:PutObjectTagging",
 )
-"""What the provider calls to manage the object."""
+"""The actions that the provider needs to manage the bundle's object."""
 DELETE_LAST: Final = TerraformResourceLifecycle(create_before_destroy=True)
 """Terraform deletes such a resource only after it has updated the nodes that used it."""
 
 
 class StoredBundle(Construct):
-    """Every bundle that a cluster has had, as the versions of one object. A node names the version that it needs.
+    """Stores every bundle of a cluster as a version of one S3 object. Each node names the version that it needs.
 
-    So a node with earlier settings can still start: in a failed update, after a rollback by ECS, or as an old worker.
+    A node with earlier settings can therefore still start, such as during a failed update or after a rollback by ECS.
 
     Args:
         name: the cluster's name.
@@ -48,7 +48,7 @@ class StoredBundle(Construct):
         key: the key of the object.
         read_statement: the reader's permission.
         prerequisites: what must exist before a node starts, besides the reader's policies.
-        deployer_statements: what the deploying principal needs in an existing bucket.
+        deployer_statements: the permissions that the deploying principal needs in an existing bucket.
     """
 
     def __init__(
@@ -119,7 +119,7 @@ class StoredBundle(Construct):
             server_side_encryption="AES256",
             # An object can have only ten tags.
             override_provider={"default_tags": {"tags": {}}},
-            # The review takes every update for a new version, so an Aspect's tags must cause none.
+            # The review treats every update of the object as a new bundle, so it must ignore an Aspect's tags.
             lifecycle=TerraformResourceLifecycle(
                 create_before_destroy=True,
                 ignore_changes=["key", "tags"],
@@ -128,7 +128,7 @@ class StoredBundle(Construct):
         )
 
     def _enable_versioning(self, bucket: S3Bucket, *, after: S3Object) -> None:
-        """S3 advises against writes in the 15 minutes after this, so the first bundle comes before.
+        """Enable versioning after the first upload, because S3 advises against writes in the next 15 minutes.
 
         Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/manage-versioning-examples.html (as of 2027-01).
         """
@@ -149,7 +149,7 @@ def find_bucket_problems(bundle_bucket: str | None) -> Iterator[str]:
 
 
 def _require_versioning() -> Postcondition:
-    """No data source tells whether a bucket is versioned, but an upload does, before any node needs it."""
+    """Fail the apply if the upload gets no version id. No data source tells whether a bucket is versioned."""
     return Postcondition(
         condition='${coalesce(self.version_id, "null") != "null"}',
         error_message=(

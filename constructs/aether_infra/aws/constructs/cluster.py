@@ -111,7 +111,7 @@ class AwsCluster(CloudCluster):
             request. Default: a new rule comes after all others, and a deployed one keeps its priority.
         registry: the ECR repository for the nodes' image; default: a new one.
         database: a database for the nodes on Fargate or EC2. They get access to it, the table `database` of `settings`,
-            and the variables `DB_HOST`, `DB_NAME` and `DB_PASSWORD`. Your own keys in that table can change the pool.
+            and the variables `DB_HOST`, `DB_NAME` and `DB_PASSWORD`. Your keys in that table can tune the pool.
         protect: whether core nodes, data, load balancer and registry are protected against deletion.
         kms_key_arn: KMS key for the secrets, data, logs and images that the cluster creates; default: AWS managed keys.
         alarms: whether to create alarms for lost core nodes and failed requests.
@@ -328,7 +328,7 @@ class AwsCluster(CloudCluster):
             self._check_existing_listener(balancer)
 
     def _check_existing_group(self, balancer: LoadBalancer) -> None:
-        """The rules of an existing security group decide who can connect, whatever `allowed_cidrs` says."""
+        """Reject public plain HTTP behind an existing security group, whose rules override `allowed_cidrs`."""
         is_exposed = balancer.public and balancer.security_group.is_existing and self.application_url
         is_accepted = self._routing["allowed_prefix_list_ids"] or self._is_from_file
         if is_exposed and not is_accepted and self._exposure.must_be_private("allowed_cidrs"):
@@ -339,7 +339,7 @@ class AwsCluster(CloudCluster):
             )
 
     def _check_existing_listener(self, balancer: ExistingLoadBalancer) -> None:
-        """Only the plan can tell whether the listener has TLS, and thus whether `plain_http` has an effect."""
+        """Leave the check for plain HTTP to the plan, because synthesis cannot tell whether the listener has TLS."""
         if not self._exposure.plain_http:
             consent = "set plain_http = true in [cloud.aws]" if self._is_from_file else "pass plain_http=True"
             balancer._keep_last_rule_private(consent)  # noqa: SLF001
@@ -358,7 +358,7 @@ class AwsCluster(CloudCluster):
             record("management", self._routing["management_cidrs"])
 
     def _start_after(self, *resources: TerraformResource | None) -> None:
-        """None stands for a rule or a policy that the owner of an existing group or role creates."""
+        """Make the first node wait for the resources. None stands for a rule or a policy that the stack omits."""
         addresses = [resource_address(each) for each in resources if each]
         for node in self._first_nodes:
             node.depends_on = list(dict.fromkeys([*(node.depends_on or ()), *addresses])) or None
@@ -395,7 +395,7 @@ class AwsCluster(CloudCluster):
         if isinstance(group := getattr(owner, "security_group", None), SecurityGroup):
             return group
         is_group = getattr(target, "terraform_resource_type", "") == "aws_security_group"
-        # For an existing group, no rule is created, so nothing would refer to the missing id.
+        # If the nodes' group is an existing one, no rule is created, so the target needs no single id.
         if is_group and is_repeated(target) and not self.access.security_group.is_existing:
             raise ValueError(f"{target.node.path} has for_each or count: pass the id of one of its instances")
         group_ids = _find_group_ids(target)
@@ -430,7 +430,7 @@ class AwsCluster(CloudCluster):
             )
 
     def _record_keys(self, shutdown: ShutdownConfig, **keys: object) -> None:
-        """Record the arguments that the rules of a file apply to, under the names of their keys."""
+        """Record the arguments as keys of `aether.toml`, so that the rules for that file also check them."""
         rules = self._file_rules
         secrets = {
             name: each for name, each in self._secret_references.items() if not contains_token(str(each))
@@ -511,7 +511,7 @@ def _find_routing_problems(routing: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _find_group_ids(target: Any) -> list[str]:
-    """The ids of the security groups that a target is, names or has."""
+    """Return the ids of the target's security groups. The target can also be a group, or the id of a group."""
     if getattr(target, "terraform_resource_type", "") == "aws_security_group":
         group_ids = [target.id]
     elif isinstance(target, str):

@@ -36,7 +36,7 @@ NAMESPACE_RULES: Final[Sequence[tuple[str, Sequence[str], Sequence[str]]]] = (
     ("", ["configmaps"], [*READ, "create", "delete", "update"]),
     ("coordination.k8s.io", ["leases"], ["create", "get", "update"]),
 )
-"""The same, for its own namespace only."""
+"""API group, resources and verbs that the autoscaler needs in its own namespace."""
 
 
 def autoscaler_statements(scope: Construct, cluster_name: str) -> list[Statement]:

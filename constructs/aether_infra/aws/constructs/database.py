@@ -211,7 +211,7 @@ class Database(Component):
 
 
 def _instance_lifecycle(name: str) -> TerraformResourceLifecycle:
-    # An instance that was kept after an interrupted apply has no address until RDS has finished it.
+    # After an interrupted apply, the state can hold an instance that RDS is still creating, and that has no address.
     has_address = Postcondition(
         condition='${self.address != null && self.address != ""}',
         error_message=f"RDS is still creating the database {name}. Deploy again when it is available.",
@@ -223,9 +223,9 @@ def _instance_lifecycle(name: str) -> TerraformResourceLifecycle:
 
 
 class _StoredPassword(TerraformElement):
-    """An ephemeral resource that reads a password back from its secret. cdktf has no class for those.
+    """An ephemeral resource that reads a password back from its secret. cdktf has no class for ephemeral resources.
 
-    The database gets its password only from the secret, so the two agree wherever an apply was interrupted.
+    The database gets its password only from the secret, so both have the same password even after an interrupted apply.
     """
 
     TYPE: Final = "aws_secretsmanager_secret_version"

@@ -35,7 +35,7 @@ class _Host:
     is_additional: bool
     zone_id: str
     is_searched: bool
-    """Whether the search has found the zone. Its result can change, but the deployed records stay where they are."""
+    """Whether `ZoneSearch` chose the zone. A later search can choose another zone, but deployed records do not move."""
     private_zone_id: str | None
 
     @property
@@ -55,7 +55,7 @@ def prefix_of(additional_name: str) -> str:
 class Domain(DomainConstruct):
     """The host names of a load balancer, in existing Route 53 zones.
 
-    If the zones are in another account, pass that account's `provider`. Certificates use that of the load balancer.
+    If the zones are in another account, pass that account's `provider`. Certificates use the load balancer's provider.
 
     Args:
         name: the host name, such as `orders.example.com`.
@@ -136,7 +136,7 @@ class Domain(DomainConstruct):
         return self._add_certificates(self._additional_hosts, user)
 
     def _add_certificates(self, hosts: Sequence[_Host], user: Construct | None) -> dict[str, str]:
-        if not is_own_stack(self._stack):  # A file has its own check, and an export tries longer names.
+        if not is_own_stack(self._stack):  # `aether.toml` has its own check, and `export` tries longer names.
             remedy = "Use a shorter name, or pass certificate_arn= to the load balancer"
             too_long = find_long_names(each.name for each in hosts)
             reject(f"a host name of {self.node.path} {each}. {remedy}" for each in too_long)
@@ -174,8 +174,8 @@ class Domain(DomainConstruct):
         prefix = ""
         if host.is_additional:
             prefix = prefix_of(validated_name(host.name))
-            # The id determines these values. They are unknown while another certificate takes over the record, and
-            # the replacement would end by deleting the record that it has just written.
+            # The resource's id already determines these values. They are unknown while another certificate takes over
+            # the record. Terraform would then replace the record, and so delete what it has just written.
             ignored += ["name", "type", "records"]
         option = f"one({certificate.fqn}.domain_validation_options)"
         return Route53Record(
@@ -191,7 +191,7 @@ class Domain(DomainConstruct):
         )
 
     def _expect_private_clients(self) -> None:
-        """Call this for an internal load balancer that gets a certificate. Its owner may have given a private zone."""
+        """Warn once that the zone must be public. Call this for an internal load balancer that gets a certificate."""
         if not self._host.private_zone_id and not self.node.try_find_child("validation-zone"):
             warn_once_of_given_zone(self, self._host.zone_id, is_given=not self._host.is_searched)
 
@@ -210,7 +210,7 @@ class Domain(DomainConstruct):
         alias = Route53RecordAlias(name=dns_name, zone_id=zone_id, evaluate_target_health=True)
         record = _add_records(owner, self._host, alias)
         if self._host.is_searched and stack_of(owner) is self._stack:
-            self.zone_id = record.zone_id  # Whatever uses the zone from now on stays with the record.
+            self.zone_id = record.zone_id  # Later users of `zone_id` get the zone of the deployed record.
         for host in self._additional_hosts:
             _add_records(owner, host, alias)
 
@@ -250,7 +250,7 @@ def _add_records(scope: Construct, host: _Host, alias: Route53RecordAlias) -> Ro
 
 
 def _require_zone(scope: Construct, argument: str) -> list[Postcondition]:
-    """The provider appends the zone's name to a host name that is outside the zone, and reports a success."""
+    """Fail the apply if the host name is outside the zone. The provider would silently append the zone's name."""
     message = (
         "The zone ${self.zone_id} does not contain ${self.name}, so Route 53 has named the record ${self.fqdn}. "
         f"Set {name_setting(scope, argument)} to the right zone."

@@ -10,7 +10,7 @@ from aether_infra.aws.regions import partition
 
 
 def list_trust_statements(aws: AwsConfig, values: Values) -> list[dict[str, Any]]:
-    """The role trusts whoever Terraform acts as in the cluster's account."""
+    """Return the trust policy, which admits the principal that Terraform uses in the cluster's account."""
     principal = aws.assume_role or values.placeholder("DEPLOYER_ARN", "the ARN of the deploying principal")
     return [
         {
@@ -23,7 +23,7 @@ def list_trust_statements(aws: AwsConfig, values: Values) -> list[dict[str, Any]
 
 
 def list_zone_statements(aws: AwsConfig, values: Values) -> list[dict[str, Any]]:
-    """What the provider calls for a record, and for the search of a zone whose ID the file does not give."""
+    """Return the permissions to change records, and to search for each zone whose ID the file does not give."""
     route53 = f"arn:{partition(aws.region)}:route53:::"
     given = {name: aws.additional_hosted_zone_ids.get(name, aws.hosted_zone_id) for name in aws.host_names}
     zone_ids = [

@@ -199,7 +199,7 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
         )
 
     def _add_nodes(self) -> Dependencies:
-        """Add the core nodes and the workers. Returns what completes once the core nodes have joined."""
+        """Add the core nodes and the workers. Returns the resources that complete when the core nodes have joined."""
         self.volumes: dict[str, EbsVolume] = {}
         self.launch_template: LaunchTemplate | None = None
         prerequisites = [
@@ -266,7 +266,7 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
             disable_api_termination=node.protect,
             monitoring=True,
             lifecycle=TerraformResourceLifecycle(
-                # These would replace or stop the instance. Only older instances have user data.
+                # A change of these would replace or stop the instance. Only an upgraded instance has user data.
                 ignore_changes=["ami", "user_data", "user_data_base64"],
                 replace_triggered_by=[resource_address(self._architecture_trigger)],
             ),

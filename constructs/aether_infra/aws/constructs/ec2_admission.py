@@ -1,7 +1,7 @@
-"""Makes an instance refresh keep a worker on EC2 unless its successor serves.
+"""Makes an instance refresh keep an old worker on EC2 unless its replacement serves.
 
-A new worker that does not serve becomes unhealthy before the refresh's warm-up ends. The load balancer's health check
-would also replace a worker that has left it on purpose, and a lifecycle hook would need more permissions to deploy.
+A new worker that does not serve reports itself unhealthy before the refresh's warm-up ends. The load balancer's health
+check would also replace a worker that drains on purpose, and a lifecycle hook would need more permissions to deploy.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from aether_infra.cluster.tags import CLUSTER
 
 SERVE_SECONDS: Final = 600
 WARM_UP_SECONDS: Final = SERVE_SECONDS + 300
-"""Also covers the boot, and the worker's attempts to report."""
+"""The warm-up also covers the boot, and the worker's attempts to report its health."""
 
 
 def admission_script(cluster: AetherCluster, region_name: str) -> str:
@@ -35,7 +35,7 @@ def admission_script(cluster: AetherCluster, region_name: str) -> str:
 
 
 def admission_statement(scope: Construct, name: str) -> Statement:
-    """The permission for that script. It must exist before the group, whose ARN is therefore unknown."""
+    """Allow `admission_script` to report health. The group is matched by name, because it is created later."""
     groups = f"autoScalingGroup:*:autoScalingGroupName/{name}-workers-*"
     return Statement(
         "ReportHealth",

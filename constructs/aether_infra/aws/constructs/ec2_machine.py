@@ -37,7 +37,7 @@ def describe_machine(
     logs: Logs,
     shutdown: ShutdownConfig,
 ) -> Machine:
-    """Describe a worker's instance. That of a core node also needs a `data_device` and `CORE_NODE_ID`."""
+    """Describe a worker's instance. A core node's instance also needs a `data_device` and `CORE_NODE_ID`."""
     return describe_node_vm(
         scope,
         cluster,

@@ -69,7 +69,7 @@ TAGGED_ACTIONS: Final = (
     "ssm:UpdateInstanceAssociationStatus",
     "ssm:UpdateInstanceInformation",
 )
-"""Those of its actions that apply to a document, an association or an instance."""
+"""The actions of `MANAGE_INSTANCE` that apply to a document, an association or an instance."""
 READ_EXECUTIONS: Final = ("ssm:DescribeAssociationExecutionTargets", "ssm:DescribeAssociationExecutions")
 WITHOUT_INSTANCE: Final = (
     *READ_EXECUTIONS,
@@ -81,9 +81,9 @@ WITHOUT_INSTANCE: Final = (
 
 
 def manage_own_instance(scope: Construct, name: str, instance_type: str) -> list[Statement]:
-    """`MANAGE_INSTANCE` without access to other clusters. The documents of AWS and of the team stay readable.
+    """Return `MANAGE_INSTANCE` without access to other clusters. The documents of AWS and of the team stay readable.
 
-    It matches the documents with settings by name, because tagging them in a team's stack would need more permissions.
+    Documents with settings are matched by name, because tagging them in a team's stack would need more permissions.
     Sources (as of 2027-01):
     https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_resource.html,
     https://docs.aws.amazon.com/systems-manager/latest/userguide/security_iam_id-based-policy-examples.html and
@@ -99,13 +99,13 @@ def manage_own_instance(scope: Construct, name: str, instance_type: str) -> list
 
 
 def _settings_arns(scope: Construct, name: str, instance_type: str) -> list[str]:
-    """Patterns for the documents of `Rollout` and of `add_worker_document`, which end with a digest and a UUID."""
+    """Return ARN patterns for the documents of `Rollout` (ending in a digest) and `add_worker_document` (a UUID)."""
     prefix = f"arn:{partition(scope)}:ssm:*:*:document/aether-{name}"
     return [f"{prefix}-{instance_type}-????????", f"{prefix}-worker-????????-????-????-????-????????????"]
 
 
 def _deny_other_clusters(scope: Construct, name: str, actions: Sequence[str]) -> Statement:
-    """Deny actions on what is tagged for another cluster. `manage_own_instance` names the sources."""
+    """Deny the actions on resources that are tagged for another cluster. `manage_own_instance` lists the sources."""
     tag = f"aws:ResourceTag/{CLUSTER}"
     conditions = [Condition("Null", tag, ["false"]), Condition("StringNotEquals", tag, [name])]
     # Documents and associations have only the provider's default tags, which in a team's stack can name any cluster.
@@ -156,7 +156,7 @@ class Rollout:
         attachment: ITerraformDependable,
         after: Sequence[ITerraformDependable],
     ) -> tuple[LambdaInvocation, LambdaInvocation]:
-        """Run the document on an instance. Returns the check that its node may stop, and the wait until it is back."""
+        """Run the document on an instance. Returns the check before its node stops, and the wait for it to rejoin."""
         tags = {each: {CLUSTER: self._cluster.name, NODE_ID: each} for each in self._cluster.node_ids}
         check = self._order.add_check(
             scope,
@@ -184,7 +184,7 @@ class Rollout:
 def add_worker_document(scope: Construct, cluster: AetherCluster, user_data: str) -> str:
     """Add the document that installs a worker from its full user data, and return the short user data that runs it."""
     # Until the core nodes are updated, new workers launch from the previous template and need the previous document.
-    # Both documents therefore exist after a failed update, and a revert needs a name that is neither's.
+    # Both documents therefore exist after a failed update, and a revert needs a third name.
     revision = DataResource(scope, "worker-revision", triggers_replace={"digest": Fn.sha256(user_data)})
     document = SsmDocument(
         scope,
@@ -201,7 +201,7 @@ def add_worker_document(scope: Construct, cluster: AetherCluster, user_data: str
 def _add_check_document(scope: Construct, cluster: AetherCluster) -> SsmDocument:
     """Add the document that reports the state of each core node."""
     script = quorum_check_command()[-1]
-    # Each script has its own name, because the provider can ignore a return to a document's earlier content
+    # Each version of the script gets its own document name, because the provider can ignore a return to earlier content
     # (DuplicateDocumentContent). After a downgrade, the newer script would stay, and every plan would show a change.
     digest = sha256(script.encode()).hexdigest()[:8]
     return SsmDocument(

@@ -1,4 +1,4 @@
-"""Expresses the provider and the parts of a cluster as keys of `[cloud.aws]`, so that the rules of a file apply."""
+"""Maps a cluster's provider and parts to keys of `[cloud.aws]`, so that the rules for `aether.toml` check them."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from aether_infra.terraform.component import provider_of
 
 
 def describe_provider(cluster: Construct) -> dict[str, object]:
-    """The keys of the provider, by their full paths. If the stack has several, an Aspect may still choose one."""
+    """Return the provider's keys by their full paths. Among several providers, an Aspect may still choose any."""
     providers = TerraformStack.of(cluster).all_providers()
     own = provider_of(cluster)
     candidates = [each for each in ([own] if own else providers) if each.terraform_resource_type == "aws"]

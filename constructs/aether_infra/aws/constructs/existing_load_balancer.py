@@ -35,7 +35,7 @@ class ExistingLoadBalancer(Component):
     Args:
         listener_arn: ARN of the listener.
         network: the VPC of the load balancer, with the subnets for the nodes.
-        security_group_id: the load balancer's security group, which gets egress rules to the nodes; default: its first.
+        security_group_id: the load balancer's group that gets egress rules to the nodes; default: its first group.
         meta: `provider` and `depends_on`: see `Component`.
 
     Attributes:
@@ -75,7 +75,7 @@ class ExistingLoadBalancer(Component):
 
     def _find_rule_warnings(self) -> Iterator[str]:
         for rule, resource in zip(self._host_rules, self.rules, strict=False):
-            if "priority" not in read_block(resource):  # An override can also set it.
+            if "priority" not in read_block(resource):  # An override can also set the priority.
                 yield (
                     f"rule_priority: is not set, so the rule for {rule} comes after the listener's older rules, and a "
                     "catch-all among them takes its requests (pass a free number below that of any catch-all)"

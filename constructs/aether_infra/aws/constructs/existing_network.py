@@ -84,7 +84,7 @@ class ExistingNetwork(Component):
         self._warn_of_public_subnets()
 
     def _warn_of_public_subnets(self) -> None:
-        """Judge by what the lookups above return. Route tables need a further permission, so `doctor` reads those."""
+        """Warn of private subnets that assign public addresses. Route tables need another permission: see `doctor`."""
         ids = [
             f'{each.get_string_attribute("map_public_ip_on_launch")} ? {each.id} : ""'
             for each in self.private_subnets
@@ -93,7 +93,7 @@ class ExistingNetwork(Component):
             ListCheck(self, "egress", f"compact([{', '.join(ids)}])", PUBLIC_SUBNETS)
 
     def _add_checks(self, **subnet_ids: Sequence[str]) -> None:
-        """Validate the VPC in a second lookup, because Terraform defers one with conditions after any change."""
+        """Validate the VPC in a second lookup, because after any change Terraform defers a lookup with conditions."""
         has_dns = Postcondition(
             condition="${self.enable_dns_support && self.enable_dns_hostnames}",
             error_message="The core nodes find each other by private DNS names. Enable "

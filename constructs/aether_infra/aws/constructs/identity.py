@@ -36,7 +36,7 @@ from aether_infra.terraform.tree import once_per_construct
 TYPICAL_ARN_LENGTH: Final = 50
 LONG_ARN_LENGTH: Final = 130
 NO_RESOURCE: Final = "arn:*:ssm:*:*:parameter/aether-infra/none"
-"""IAM rejects a statement without resources, so an empty list gets this one, which does not exist."""
+"""A resource that does not exist. It stands in for an empty list, because IAM rejects a statement without resources."""
 
 
 @frozen
@@ -84,7 +84,7 @@ class RoleNeeds:
 
 @frozen
 class _OptionalStatement:
-    """A statement that a role has only while it has room."""
+    """A statement that is removed when the role's inline policies would exceed IAM's size limit."""
 
     policy: str
     statement: Statement
@@ -117,7 +117,7 @@ def _render(statement: Statement) -> DataAwsIamPolicyDocumentStatement:
 
 
 def _read_sid(statement: Any) -> object:
-    """A team can also pass a statement as a dictionary."""
+    """Return the id of a statement, which a team can also pass as a dictionary."""
     return statement.get("sid") if isinstance(statement, dict) else statement.sid
 
 
@@ -278,7 +278,7 @@ class ServiceRole(Construct):
         return _fit([*self._inline.values(), statements])
 
     def add_optional(self, policy: str, statement: Statement) -> bool:
-        """Add a statement to an inline policy for as long as the role has room, and return whether it has now.
+        """Add a statement to an inline policy for as long as the role has room for it. Returns whether it was added.
 
         When other statements need the room, the optional ones are removed, the oldest first.
 
@@ -313,7 +313,7 @@ class ServiceRole(Construct):
         self._update_document(policy, statements)
 
     def _update_document(self, policy: str, statements: Sequence[Statement]) -> None:
-        """Apply only what has changed since the last time, so that the team's edits of the document stay."""
+        """Write only the statements that have changed since the last call, to keep the team's edits of the document."""
         before = self._written[policy]
         if self._is_existing or before == list(statements):
             return
@@ -358,7 +358,7 @@ class ServiceRole(Construct):
     ) -> None:
         """Copy statements into a policy that changes only after a rollout, if the role has room for it.
 
-        The other policies change before the nodes do. The copy lets nodes with the previous settings start meanwhile.
+        The other policies change before the nodes do. The copy lets nodes with the previous settings still start.
 
         Args:
             statements: statements of another policy, which nodes need to start.
@@ -366,7 +366,7 @@ class ServiceRole(Construct):
         """
         self._retained += statements
         self._rollout += until
-        if until:  # Only a cluster's constructor passes it, so the team has not changed the policy yet.
+        if until:  # Only a cluster's constructor passes `until`, so no team has changed the policy yet.
             self._remove_retained_policy()
         self._update_retained_policy()
 
@@ -423,7 +423,7 @@ def find_role_problems(**arns: str | None) -> Iterator[str]:
 
 
 def warn_of_new_roles(scope: Construct, others: Sequence[ServiceRole] = (), **arns: str | None) -> None:
-    """Name the role arguments that are missing, if another one is set, or one of `others` is an existing role."""
+    """Warn of the role arguments that are not set, if another is set or one of `others` is an existing role."""
     missing = [f"{name}=" for name, arn in arns.items() if not arn]
     has_existing = any(arns.values()) or any(each._is_existing for each in others)  # noqa: SLF001
     if missing and has_existing:
@@ -498,7 +498,7 @@ def configure_roles(
 
 
 def _set_default(resource: TerraformResource, name: str, value: str) -> bool:
-    """Set an argument unless the team has, and return whether it was set."""
+    """Set an argument unless the team has already set it. Returns whether this call has set it."""
     defaults = _defaults_of(resource)
     if getattr(resource, f"{name}_input", None) not in {None, defaults.get(name)}:
         return False
@@ -514,7 +514,7 @@ def _defaults_of(_resource: TerraformResource) -> dict[str, str]:
 
 
 def _create_before_destroy(resource: TerraformResource) -> None:
-    """Let running nodes keep the old role until they are replaced. Two roles cannot share a fixed name."""
+    """Let running nodes keep the old role until they are replaced, unless its name is fixed: names must be unique."""
     lifecycle = resource.lifecycle
     is_chosen = lifecycle is not None and lifecycle.create_before_destroy is not None
     if not is_chosen and not getattr(resource, "name_input", None):

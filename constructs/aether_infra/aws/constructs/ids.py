@@ -36,7 +36,7 @@ def label(scope: Construct, value: str | float) -> str:
 
 
 def iterate(item: Item) -> tuple[TerraformIterator | None, Item | str]:
-    """A resource's `for_each` and value for a list item. cdktf encodes a wholly unknown list as one item."""
+    """Return the `for_each` and the value for a list item. cdktf encodes a wholly unknown list as one item."""
     if not item or not Token.is_unresolved([item]):
         return None, item
     items = iterate_list([str(item)])

@@ -39,7 +39,7 @@ def reject_inline_rules(rule: TerraformResource, group_id: str, direction: str) 
 
 
 def _find_groups(rule: TerraformResource, group_id: str) -> Iterator[TerraformResource]:
-    """The app's groups that an id refers to. In another stack, a reference is an output named after the address."""
+    """Yield the app's groups that an id refers to. Across stacks, a reference is an output named after the address."""
     expression = resolve_tokens(rule, group_id)
     if not any(type_ in expression for type_ in GROUPS):  # Searching the app is slow.
         return

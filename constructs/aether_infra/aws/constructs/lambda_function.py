@@ -53,12 +53,12 @@ def read_sources(module: str) -> dict[str, str]:
 
 
 def _add_imports(source: str, sources: dict[str, str]) -> None:
-    """Follow each `from aether_infra.<package>.<module> import`."""
+    """Add to `sources` the modules of this package that `source` imports, directly or indirectly."""
     for package, module in re.findall(r"(?m)^from (aether_infra[\w.]*)\.(\w+) import ", source):
         directory = ""
         for name in package.split("."):
             directory += f"{name}/"
-            sources[f"{directory}__init__.py"] = ""  # The real one may import what Lambda does not have.
+            sources[f"{directory}__init__.py"] = ""  # The real file may import what Lambda does not have.
         path = f"{directory}{module}.py"
         if path not in sources:
             sources[path] = read_script(f"{module}.py", package)

@@ -60,8 +60,8 @@ class HostRule:
         return has_same_paths and not set(self.route.hosts).isdisjoint(other.route.hosts)
 
     def find_conflicts(self, others: Sequence[HostRule]) -> Iterator[str]:
-        """Yield the reasons why a listener with these other rules cannot have this one."""
-        if self.additional_names:  # The limit of `rule_paths` covers a single name.
+        """Yield the reasons why this rule cannot be added to a listener that has the rules `others`."""
+        if self.additional_names:  # The limit of `rule_paths` assumes one host name.
             yield from map(str, RULE_VALUES.find_errors("host_name", len(self.host_names) + len(self.paths)))
         for other in others:
             if self.repeats(other):
@@ -70,13 +70,13 @@ class HostRule:
                 yield f"the rules for {other} and {self} have the same rule_priority: give each its own"
 
     def may_precede(self, other: HostRule) -> bool:
-        """Whether the listener may evaluate this rule first. Priorities that are references are trusted."""
+        """Whether the listener may evaluate this rule first. A priority that is a reference is assumed to be right."""
         if isinstance(self.priority, int) and isinstance(other.priority, int):
             return self.priority < other.priority
         return self.priority is None or other.priority is None
 
     def create(self, scope: Construct, id_: str, listener_arn: str, targets: LbTargetGroup) -> LbListenerRule:
-        """Add the resource."""
+        """Create the listener rule, which forwards to `targets`."""
         host = LbListenerRuleConditionHostHeader(values=self.host_names)
         conditions = [LbListenerRuleCondition(host_header=host)]
         if self.paths:
@@ -106,7 +106,7 @@ def find_rule_problems(
 
 
 def find_shadowed_rules(rules: Sequence[HostRule]) -> Iterator[str]:
-    """Yield a problem for each rule of a listener whose requests another one may take."""
+    """Yield a problem for each rule of a listener whose requests a wider rule may match first."""
     for wide, narrow in permutations(rules, 2):
         if wide.may_precede(narrow) and wide.route.shadows(narrow.route):
             yield (

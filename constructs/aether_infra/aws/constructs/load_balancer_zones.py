@@ -17,7 +17,7 @@ MESSAGE: Final = (
 
 
 def check_zones(scope: Construct, subnet_ids: list[str], network: AnyNetwork) -> None:
-    """Make every plan and apply name the zones of `network` that have none of a load balancer's subnets."""
+    """Make every plan and apply warn of the zones of `network` in which a load balancer has no subnet."""
     missing = []
     # The load balancer's subnets may be unknown until apply, which rules out a lookup for each of them.
     for index, zone in enumerate(network.subnets_by_zone, start=1):

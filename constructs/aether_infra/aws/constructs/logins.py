@@ -27,7 +27,7 @@ EGRESS_RULES: Final = ("aws_vpc_security_group_egress_rule", "aws_security_group
 
 
 def lacks_egress_for_login(balancer: TerraformResource, group: SecurityGroup) -> bool:
-    """Whether a listener or rule of the app has a login, and the team has no rule of its own for it."""
+    """Whether one of the load balancer's listeners or rules has a login, and no egress rule allows its calls yet."""
     resources = [
         each for each in scopes_of(balancer)[0].node.find_all() if isinstance(each, TerraformResource)
     ]
@@ -44,7 +44,7 @@ def allow_identity_provider(group: SecurityGroup) -> None:
     if group.is_existing:
         group.add_egress_rule("to-identity-provider", cidr=ANYWHERE, port=HTTPS_PORT)
         return
-    # A team may have added the rule for 0.0.0.0/0 outside this app, and AWS rejects an identical one.
+    # Use two halves: a team may have added a rule for 0.0.0.0/0 outside this app, and AWS rejects a duplicate.
     for half, cidr in (("lower", "0.0.0.0/1"), ("upper", "128.0.0.0/1")):
         group.add_egress_rule(f"to-identity-provider-{half}", cidr=cidr, port=HTTPS_PORT)
 
@@ -54,14 +54,14 @@ def _select(resources: list[TerraformResource], *types: str) -> Iterator[Terrafo
 
 
 def _has_login(resource: TerraformResource) -> bool:
-    """`read_block` would fix the resource's name, which an Aspect may still change."""
+    """Whether an action is a login. This avoids `read_block`, which would keep Aspects from renaming the resource."""
     actions = [getattr(resource, f"{name}_input", None) for name in ("default_action", "action")]
     settings = resolve(resource, [*filter(None, actions), resource._raw_overrides])  # noqa: SLF001
     return bool(LOGIN.search(json.dumps(settings, default=str)))
 
 
 def _refers_to(resource: TerraformResource, *parents: TerraformResource) -> bool:
-    """A reference to another stack can be the name of an output, which lacks the dots of the address."""
+    """Whether a resource refers to a parent. Across stacks, a reference can be an output whose name lacks the dots."""
     block = read_block(resource)
     names = ("load_balancer_arn", "listener_arn", "security_group_id")
     references = "".join(str(block.get(name, "")) for name in names)
@@ -70,7 +70,7 @@ def _refers_to(resource: TerraformResource, *parents: TerraformResource) -> bool
 
 
 def _has_egress(group: SecurityGroup, resources: list[TerraformResource]) -> bool:
-    """AWS would reject a duplicate, and a team that names the provider's ranges wants no wider rule."""
+    """Whether a rule already allows logins. A second rule would be a duplicate, or wider than the team wants."""
     rules = group._needs  # noqa: SLF001
     if any(each.direction == "egress" and _is_for_login(each.peer.cidr, each.port) for each in rules):
         return True
@@ -81,7 +81,7 @@ def _has_egress(group: SecurityGroup, resources: list[TerraformResource]) -> boo
 
 
 def _is_for_login(cidr: str | None, port: float | None) -> bool:
-    """A rule that opens all ports of a private range has another purpose."""
+    """Whether an egress rule can serve a login. A rule that opens all ports of a private range has another purpose."""
     if not cidr:
         return False
     may_be_public = "${" in cidr or not is_private(cidr)
@@ -96,5 +96,5 @@ def _allows_https(rule: dict[str, Any]) -> bool:
     blocks = rule.get("cidr_blocks") or []
     ranges = [rule.get("cidr_ipv4"), *(blocks if isinstance(blocks, list) else [blocks])]
     if rule.get("prefix_list_id") or rule.get("prefix_list_ids"):
-        ranges.append(ANYWHERE)  # Its entries are unknown.
+        ranges.append(ANYWHERE)  # The prefix list's entries are unknown.
     return any(_is_for_login(each, port) for each in ranges)

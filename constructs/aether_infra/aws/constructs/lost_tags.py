@@ -1,6 +1,6 @@
 """Warns of tags that an Aspect sets on a resource, but that AWS does not pass on to what the resource creates.
 
-We do not pass them on ourselves: a new version of a launch template replaces its instances, and so would each new tag.
+This package does not copy such tags, because each new tag would change a launch template and replace its instances.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ from aether_infra.terraform.tree import stack_of
 
 
 def warn_of_lost_tags(resource: TerraformResource, argument: str, created: str) -> None:
-    """Warn at synthesis of each tag that the resource gets later, unless `argument` or the provider also has it.
+    """Warn at synthesis of each tag that is added to the resource later, unless `argument` or the provider has it.
 
     Args:
         resource: a launch template or an instance.
-        argument: the argument with the tags of what it creates.
-        created: what it creates, such as `its root volume`.
+        argument: the argument that holds the tags of the resources that it creates.
+        created: a description of those resources, such as `its root volume`.
     """
     own = _read_tag_keys(resource)
 

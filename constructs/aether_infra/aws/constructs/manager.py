@@ -172,14 +172,14 @@ class Manager(ManagerConstruct):
             nodes.network.add_endpoints("ssmmessages")
 
     def _add_service(self, nodes: FargateCluster | Ec2Cluster, journal: FileSystem) -> EcsService:
-        # A new role's policies wait for the log group.
+        # The service must wait for the log group. A new role's policies already do.
         can_start: Sequence[ITerraformDependable] = self.execution_role.policies or [nodes.logs.log_group]
         if isinstance(nodes, FargateCluster):
             ecs_cluster = nodes.ecs_cluster
             prefix = nodes.service_prefix
         else:
             prefix = ""
-            # ECS would adopt an existing cluster of this name. Creating the log group first fails instead.
+            # ECS would adopt a cluster that already has this name. The duplicate log group fails first.
             ecs_cluster = EcsCluster(
                 self,
                 "ecs-cluster",
@@ -280,7 +280,7 @@ class Manager(ManagerConstruct):
         return statements
 
     def _task_statements(self, nodes: FargateCluster) -> list[Statement]:
-        """The ECS cluster can be shared, so only this cluster's tasks may be started and stopped.
+        """Allow the manager to start and stop only this cluster's tasks, because the ECS cluster can be shared.
 
         Sources (as of 2027-01):
         https://docs.aws.amazon.com/AmazonECS/latest/developerguide/security_iam_id-based-policy-examples.html and

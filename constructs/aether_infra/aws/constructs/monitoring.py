@@ -26,12 +26,12 @@ from aether_infra.terraform.strings import defer
 
 PERIOD_SECONDS: Final = 60
 RESTART_MINUTES: Final = 10
-"""How long one core node may be away in a healthy rolling update: it drains, stops, pulls its image, and joins."""
+"""How long a core node may be down in a healthy rolling update: it drains, stops, pulls its image, and joins."""
 SHARE_OF_LIMIT: Final = {
     "CPUUtilization": "CPUUtilization",
     "pod_cpu_utilization": "pod_cpu_utilization_over_pod_limit",
 }
-"""For each CPU metric, the one that is relative to the vCPUs that a node may use, and not to those of a shared host."""
+"""Maps each CPU metric to its variant that is relative to a node's own vCPUs, rather than to those of a shared host."""
 
 
 @frozen(kw_only=True)
@@ -83,7 +83,7 @@ class Alarms(Component):
         self.cluster = cluster
         self.topics = [topic_arn] if topic_arn else None
         self.alarms: dict[str, CloudwatchMetricAlarm] = {}
-        # Another stack is applied after the cluster's anyway.
+        # Alarms in another stack need no dependency, because that stack is applied after the cluster's.
         self._after_start = list(access._joined) if TerraformStack.of(access) is self._stack else []  # noqa: SLF001
         if core_metrics:
             core = cluster.core_nodes
@@ -113,7 +113,7 @@ class Alarms(Component):
         self._add("majority-lost", message, quorum, 3, metric_query=_count_running(core_metrics, targets))
 
     def _add_unhealthy_alarm(self, core_metrics: Mapping[str, Metric], targets: Metric | None) -> None:
-        """Notice core nodes that run without a quorum. Workers hide those from the other alarms."""
+        """Add an alarm for core nodes that run without a quorum. Healthy workers hide that from the other alarms."""
         quorum = self.cluster.quorum
         # On EKS, the targets are instances, and each one without a node is unhealthy.
         if all("FullPodName" in each.dimensions for each in core_metrics.values()):
@@ -176,11 +176,11 @@ class Alarms(Component):
         add("few-healthy-nodes", message, core, minutes, statistic="Minimum", treat_missing_data="ignore")
         if (
             "majority-lost" not in self.alarms
-        ):  # An outage must not wait that long on a platform without metrics.
+        ):  # Without node metrics, an outage needs a faster alarm than the one above.
             add("majority-lost", "no node serves requests", 1, 3, statistic="Maximum")
 
     def _add_error_alarms(self, access: NodeAccess, load_balancer: str) -> None:
-        """On a shared load balancer, count only the errors of the cluster's target group.
+        """Add the alarms for 5xx errors. On a shared load balancer, they count only the cluster's target group.
 
         The load balancer's own 5xx responses have no metric by target group, but its failed connections do. Source:
         https://docs.aws.amazon.com/elasticloadbalancing/latest/application/load-balancer-cloudwatch-metrics.html
@@ -217,8 +217,8 @@ class Alarms(Component):
     def _add(self, name: str, message: str, threshold: int, minutes: int, **settings: Any) -> None:
         """Add an alarm. By default, it fires when the metric is missing or below the threshold for `minutes`.
 
-        A new alarm also evaluates the minutes before it existed. So one that fires on missing data is created after the
-        nodes have joined. With `ignore`, an alarm keeps its state until it has enough data. Source (as of 2027-01):
+        A new alarm also evaluates the minutes before it existed. If it fires on missing data, it is therefore created
+        after the nodes have joined. With `ignore`, it keeps its state until it has enough data. Source (as of 2027-01):
         https://docs.aws.amazon.com/AmazonCloudWatch/latest/monitoring/alarms-and-missing-data.html
         """
         settings.setdefault("comparison_operator", "LessThanThreshold")
@@ -296,12 +296,12 @@ def _count_running(
     metrics: Mapping[str, Metric], targets: Metric | None = None
 ) -> list[CloudwatchMetricAlarmMetricQuery]:
     """Metric queries that count the nodes that report data. The count is at most 0 while no target is healthy."""
-    # `FILL` would turn a minute that has not been reported yet into "no node is up". Without it, such a minute has no
-    # data, and the alarm evaluates earlier ones. If none has data, that counts as breaching.
+    # `FILL` would turn a minute that has not been reported yet into "no node is up". Without `FILL`, that minute has no
+    # data, and the alarm evaluates earlier minutes. If no minute has data, the alarm is breaching.
     expression = _count_reporting(metrics)
     queries = _query_nodes(metrics, "SampleCount")
     if targets:
-        # No core node serves without a quorum. Any other number says nothing, because targets include workers, and are
+        # Without a quorum, no core node serves, so test for zero healthy targets. Other counts include workers, or
         # instances on EKS. `IF` without a third argument adds no data to a minute that the nodes have not reported.
         expression = _count_reporting(metrics, f"IF(serving<1,serving-{len(metrics)})")
         queries += _query_nodes({"serving": targets}, "Maximum")
@@ -327,7 +327,7 @@ def _average(node_ids: Iterable[str]) -> str:
 def scaling_metric(
     core_metrics: Mapping[str, Metric], workers: Metric, target_percent: int
 ) -> dict[str, Any]:
-    """A scaling policy's `customized_metric_specification`. It includes the core nodes, which workers relieve."""
+    """A scaling policy's `customized_metric_specification`. It includes the core nodes, whose load workers share."""
     metrics = {**core_metrics, "workers": workers}
     queries = [_query_for_policy(name, metric, "Average") for name, metric in metrics.items()]
     queries.append(_query_for_policy("all_workers", workers, "Sum"))

@@ -156,7 +156,7 @@ class Network(Component):
         subnets = [*self.private_subnets.values(), *self.public_subnets.values()]
         for resource in (self.vpc, *subnets, *self._nat_routes):
             add_protection(resource, protect=protect, former=self._former_addresses.get(resource))
-        # Partners may allowlist these addresses. If there are several, some can be deleted: traffic then uses the rest.
+        # Partners may allowlist a NAT address. Only a sole address is protected, because traffic can use any other.
         is_only = len(self._nat_addresses) == 1
         for eip in self._nat_addresses:
             add_protection(eip, protect=protect and is_only, former=self._former_addresses.get(eip))
@@ -280,7 +280,7 @@ class Network(Component):
                 self,
                 "internet-gateway",
                 vpc_id=self.vpc_id,
-                # It cannot be detached while NAT gateways use it, so a new VPC needs a new gateway.
+                # A gateway cannot be detached while NAT gateways use it, so a new VPC needs a new gateway.
                 lifecycle=TerraformResourceLifecycle(
                     create_before_destroy=True, replace_triggered_by=[f"{resource_address(self.vpc)}.id"]
                 ),

@@ -33,7 +33,7 @@ DISKS_GIB: Final[Mapping[str, Mapping[str, int | None]]] = {
     "al2023": {"/dev/xvda": DISK_GIB},
     "bottlerocket": {"/dev/xvda": None, "/dev/xvdb": DISK_GIB},
 }
-"""The disks of each operating system. Bottlerocket keeps images and data on a second one."""
+"""The disks of each operating system. Bottlerocket keeps images and data on a second disk."""
 AMI_TYPES: Final = {
     ("al2023", False): "AL2023_x86_64_STANDARD",
     ("al2023", True): "AL2023_ARM_64_STANDARD",

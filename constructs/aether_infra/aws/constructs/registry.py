@@ -97,7 +97,7 @@ class Registry(Component):
         """IAM statements that allow a role to pull from this repository.
 
         Args:
-            image: the nodes' image. If it is in another ECR repository, the role can pull from that one too.
+            image: the nodes' image. If it is in another ECR repository, the role can also pull from there.
             scope: the construct that owns the role; default: this one.
         """
         return _pull_statements(self, image, scope or self)
@@ -107,7 +107,7 @@ class ExistingRegistry(Component):
     """An existing ECR repository, which is never changed or deleted. It can be in another account or region.
 
     Args:
-        repository_arn: its ARN. In another account, its repository policy must allow this one to pull.
+        repository_arn: its ARN. In another account, its policy must allow the cluster's account to pull.
         meta: `provider` and `depends_on`: see `Component`.
 
     Attributes:
@@ -166,7 +166,7 @@ def _is_existing(registry: AnyRegistry, image: str) -> bool:
 
 
 def _find_repository(registry: AnyRegistry, image: str, scope: Construct) -> str:
-    """The ARN of an image's ECR repository, or "" for other registries. A token falls back to `registry`."""
+    """Return the ARN of an image's ECR repository, or "" if it has none. A token outside ECR gets `registry.arn`."""
     arn = f"arn:{partition(registry)}:ecr:%s:%s:repository/%s"
     if match := re.match(ECR_IMAGE, image):
         return arn % match.group(2, 1, 3)

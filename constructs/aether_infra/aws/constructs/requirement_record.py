@@ -1,7 +1,7 @@
 """Records in the state what a stack needs from existing roles and security groups, so that a plan shows what is new.
 
-An output would do for the change review. But Terraform's own plan cannot read an output's previous value, whereas an
-instance that stores the time of its first plan knows that it is new.
+Each requirement is an instance of a resource that stores the time of its first plan, so a plan can tell which instances
+are new. An output would be enough for the change review, but a plan cannot read an output's previous value.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ WARNING: Final = (
 
 
 def record_requirements(stack: TerraformStack, names: Mapping[str, str]) -> None:
-    """Add the record to the stack of a file. `names` has the key for each role and group, by its construct's path."""
+    """Add the record to a stack built from `aether.toml`. `names` maps the path of each role and group to its key."""
     _record_of(stack).names = names
 
 
@@ -47,7 +47,7 @@ def _record_of(stack: TerraformStack) -> _Record:
 
 
 class _Record(ListCheck):
-    """The instances, and the warning of the plan. They are rendered last, so they include every `grant`."""
+    """The record's instances, and the check that warns of new ones. They are rendered last, after every `grant`."""
 
     def __init__(self, stack: TerraformStack) -> None:
         super().__init__(stack, RECORD, NEW_REQUIREMENTS, WARNING)

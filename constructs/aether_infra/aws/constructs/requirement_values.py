@@ -20,8 +20,8 @@ from aether_infra.terraform.strings import resolve
 from aether_infra.terraform.tree import scopes_of, stack_of
 
 GENERATED: Final = "?" * 26
-"""Matches what the provider appends to a `name_prefix`. `*` would also match the names of a cluster whose name is
-longer. Source: `UniqueIDSuffixLength` in https://github.com/hashicorp/terraform-plugin-sdk (as of 2027-01)."""
+"""Matches what the provider appends to a `name_prefix`. `*` would also match another cluster that has a longer
+name. Source: `UniqueIDSuffixLength` in https://github.com/hashicorp/terraform-plugin-sdk (as of 2027-01)."""
 ARNS: Final = {
     "aws_cloudwatch_log_group.arn": "logs:{region}:{account}:log-group:{name}",
     "aws_dynamodb_table.arn": "dynamodb:{region}:{account}:table/{name}",
@@ -40,7 +40,7 @@ ARNS: Final = {
 """The attributes whose ARN follows from the arguments of their resource. Source:
 https://docs.aws.amazon.com/service-authorization/latest/reference/ (as of 2027-01)."""
 LOOKUPS: Final = ("aws_ecs_cluster", "aws_s3_bucket")
-"""The data sources for which those patterns also hold."""
+"""The data sources to which the patterns in `ARNS` also apply."""
 PLACEHOLDERS: Final = {
     "aws_route53_zone.id": ("HOSTED_ZONE_ID", "the ID of the domain's Route 53 hosted zone"),
     "aws_vpc.cidr_block": ("VPC_CIDR", "the primary CIDR range of the VPC"),
@@ -58,7 +58,7 @@ class Values:
 
     Args:
         scope: a construct in the stack.
-        roles: the ARN of each role. AWS passes only an account's own roles, so an existing one names its account.
+        roles: the ARN of each role. An existing role reveals the account: AWS passes no role across accounts.
 
     Attributes:
         placeholders: the meaning of each placeholder that was returned, such as `<ACCOUNT_ID>`.
@@ -68,20 +68,20 @@ class Values:
         self._scope = scope
         self._roles = roles
         self._named: dict[str, str] = {}
-        """The expression that has each name of `PLACEHOLDERS`."""
+        """For each name in `PLACEHOLDERS`, the first expression that has used it."""
         self.placeholders: dict[str, str] = {}
 
     def describe(self, value: str | float) -> str:
-        """A string that may contain tokens, or the item of a list that is unknown until apply."""
+        """Describe a string that may contain tokens, or the item of a list that is unknown until apply."""
         return self._substitute(self.resolve(value))
 
     def resolve(self, value: str | float) -> str:
-        """The same value as it appears in the Terraform JSON."""
+        """Return a value as it appears in the Terraform JSON."""
         is_list = isinstance(value, str) and is_unknown([value])
         return str(resolve(self._scope, as_reference([str(value)]) if is_list else value))
 
     def placeholder(self, name: str, meaning: str) -> str:
-        """Record a placeholder. Another meaning gets another name."""
+        """Record a placeholder, and return it. If the name already has another meaning, a number is appended."""
         name = re.sub(r"[^A-Z0-9]+", "_", name.upper()).strip("_")
         text = f"<{name}>"
         number = 1
@@ -133,7 +133,7 @@ class Values:
             return name
         clusters = (arguments.get(key) for key in ("cluster", "cluster_name") if "ecs:" in template)
         if any(self._substitute(each).startswith("<") for each in clusters if each):
-            return None  # It can be a name or an ARN.
+            return None  # The ECS cluster's placeholder can stand for a name or an ARN.
         is_lookup = isinstance(block, TerraformDataSource)
         # A lookup does not tell a role's path, and may find a resource of another account.
         if ("{name}" in template and not name) or (

@@ -31,7 +31,7 @@ NOTES: Final = {
         "Only the first pull through a cache rule needs ecr:CreateRepository. Leave it out if the repository exists."
     ),
 }
-"""Each note on the roles, by the string in their policies that it explains."""
+"""The notes on the roles. Each key is the string in a policy that the note explains."""
 EGRESS_NOTE: Final = (
     "AWS gives a new security group a rule that allows all egress. The cluster does not need it."
 )
@@ -74,7 +74,7 @@ def describe_requirements(scope: Construct) -> dict[str, Any]:
 def describe_parts(
     scope: Construct, parts: Mapping[str, ServiceRole | SecurityGroup], aws: AwsConfig | None = None
 ) -> Document:
-    """Describe some roles and groups. Each has the name by which its user knows it: a key, or a construct's path."""
+    """Describe roles and groups. `parts` has the names that the user knows: configuration keys, or construct paths."""
     writer = _Writer(scope, parts)
     dns_role = aws.hosted_zone_role_arn if aws and aws.host_names else None
     document: Document = {
@@ -95,7 +95,7 @@ def describe_parts(
 
 
 def list_requirements(scope: Construct, names: Mapping[str, str]) -> list[Requirement]:
-    """The items of that document that the stack does not create. `names` replaces the paths of some constructs."""
+    """List the requirements that the stack does not create itself. `names` maps some construct paths to keys."""
     parts = {names.get(path, path): each for path, each in _find_parts(scope).items()}
     return _Writer(scope, parts).list_requirements()
 
@@ -120,7 +120,7 @@ def _list_notes(document: Document) -> Iterator[str]:
 
 
 class _Writer:
-    """Writes one entry for each role and group. If several parts use the same existing one, it has all their needs."""
+    """Writes one entry for each role and group. Parts that use the same existing role or group share an entry."""
 
     def __init__(self, scope: Construct, parts: Mapping[str, ServiceRole | SecurityGroup]) -> None:
         self._scope = scope
@@ -188,7 +188,7 @@ class _Writer:
         return self.values.placeholder(f"{_drop_table(name)}_arn", f"the ARN of the role for {name}")
 
     def _describe_resource(self, resource: str, user: RoleNeeds) -> str:
-        """An existing role must name a role that the stack creates by its pattern. Otherwise, neither exists yet."""
+        """Describe a statement's resource. If both `user` and the role that it names are new, use a placeholder."""
         if not user.is_existing:
             expression = self.values.resolve(resource)
             for name, role in self._roles.items():
@@ -211,7 +211,7 @@ class _Writer:
         return fields
 
     def describe_groups(self) -> list[Document]:
-        """The entries of the groups, and of other groups in which the stack creates no rule, such as a database's."""
+        """The entries of the groups, and of other groups that need a rule for them, such as a database's."""
         entries: dict[str, Document] = {}
         for name, group in self._groups.items():
             entries.setdefault(self._name_group(group.id), _group_entry())["for"].append(name)
@@ -225,7 +225,7 @@ class _Writer:
         return [{"for": entry.pop("for"), "id": id_, **entry} for id_, entry in entries.items()]
 
     def _list_rules(self) -> list[Rule]:
-        """A rule is recorded by either of the groups that it connects, and the other can be outside the scope."""
+        """List the rules of these groups. Search the whole app, because the peer group may have recorded a rule."""
         own = list(self._groups.values())
         everywhere = stack_of(self._scope).node.root.node.find_all()
         return [
@@ -281,7 +281,7 @@ def _split_role(entry: Document) -> Iterator[Requirement]:
 
 
 def _split_statement(statement: Document) -> list[Document]:
-    """One statement for each resource. They have no `Sid`, so that any policy can take them."""
+    """Split a statement into one for each resource. The parts have no `Sid`, so that any policy can include them."""
     fields = {name: value for name, value in statement.items() if name != "Sid"}
     return [fields | {"Resource": [each]} for each in fields.get("Resource", ())] or [fields]
 
@@ -302,7 +302,7 @@ def _without_description(permission: Document) -> Document:
 
 
 def _policy(statements: Iterable[Document]) -> Document:
-    """Join the statements of several policies. IAM rejects a `Sid` that occurs twice in one."""
+    """Join the statements of several policies. A repeated `Sid` gets a number, because IAM rejects duplicates."""
     unique: dict[str, Document] = {}
     for statement in statements:
         sid = statement["Sid"]

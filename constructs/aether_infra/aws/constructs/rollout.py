@@ -30,10 +30,10 @@ from aether_infra.terraform.strings import encode_json, to_token
 ACTIONS: Final = ("ecs:DescribeServices", "ecs:DescribeTasks", "ecs:ListTasks")
 """The actions that the function calls anywhere in its ECS cluster."""
 SERVICE_ACTIONS: Final = ("ecs:UpdateService",)
-"""Those that it calls only for the core nodes' services. Source (as of 2027-01):
+"""The actions that the function calls only for the core nodes' services. Source (as of 2027-01):
 https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazonelasticcontainerservice.html"""
 UNSCOPED_ACTIONS: Final = ("ecs:DescribeTaskDefinition", "elasticloadbalancing:DescribeTargetHealth")
-"""Those that IAM cannot restrict to a cluster."""
+"""The actions that IAM cannot restrict to an ECS cluster."""
 
 
 class RolloutGate(Construct):
@@ -92,7 +92,7 @@ class RolloutGate(Construct):
         )
 
     def allow_updates(self, roles: Sequence[ServiceRole]) -> None:
-        """Let the function give a core node that is down a new task definition, which has these roles."""
+        """Allow the function to update a core node that is down to a new task definition that uses these roles."""
         to_ecs = Condition("StringEquals", "iam:PassedToService", ["ecs-tasks.amazonaws.com"])
         pass_roles = Statement("PassTaskRoles", ["iam:PassRole"], [role.arn for role in roles], [to_ecs])
         self.role.add_policy("update-core-nodes", [pass_roles])
@@ -152,12 +152,12 @@ class RolloutGate(Construct):
             cluster: their cluster.
             security_group: the security group of the nodes.
             subnet_id: one of their subnets.
-            after: what a task needs in order to start.
+            after: the resources that a task needs in order to start.
         """
         order = RolloutOrder(self.function, cluster, self._choose_tagged(security_group, subnet_id))
         names = dict(zip(services, self.service_names, strict=True))
         arguments = {names[node_id]: copy_arguments(service) for node_id, service in services.items()}
-        # A service's own attribute would be the previous definition if ECS has already rolled it back.
+        # Read the arguments, because after a rollback by ECS the service's attribute has the previous definition.
         definitions = {
             name: to_token(f"{each.reference}.task_definition") for name, each in arguments.items()
         }
@@ -188,10 +188,10 @@ class RolloutGate(Construct):
         return invocations
 
     def _choose_tagged(self, group: SecurityGroup, subnet_id: str) -> SecurityGroup | NetworkInterface:
-        """The resource for the tags that record each node's last update. An existing group must not be changed.
+        """Return the resource whose tags record each node's last update. An existing group must not be changed.
 
-        A network interface costs nothing, and whoever can create a mount target can create one. If it is deleted, the
-        next apply creates another and repeats the checks, but restarts no node.
+        A network interface is used instead: it is free, and a principal that can create a mount target can create it.
+        If it is deleted, the next apply creates another and repeats the checks, but restarts no node.
         """
         if not group.is_existing:
             return group

@@ -5,8 +5,8 @@ final arguments gets a revision with a random id. Once the node has rejoined, Te
 nodes' security group, or on a network interface if that group is an existing one. The check runs while the tag has any
 other value, which covers updates, retries and reverts.
 
-That leaves a node that was changed outside Terraform. A postcondition rejects a plan that would restart it without a
-check, and overwriting the tag makes the check run.
+The tag cannot reveal a node that was changed outside Terraform. A postcondition rejects a plan that would restart such
+a node without a check. The user then overwrites the tag, which makes the check run.
 """
 
 from __future__ import annotations
@@ -46,9 +46,9 @@ HARMLESS_ARGUMENTS: Final = frozenset({
     "ami", "disable_api_termination", "monitoring", "root_block_device", "tags", "tags_all", "volume_tags",
     "vpc_security_group_ids",
 })  # fmt: skip
-"""A change to any other argument is checked, including those that a newer provider adds."""
+"""The arguments whose change cannot stop a node. A change of any other argument, even a new one, runs the check."""
 EMPTY_AFTER_APPLY: Final = "substr(uuid(), 0, 0)"
-"""Unknown in the plan, so it replaces a resource once, and leaves no difference for the next plan."""
+"""An empty string that is unknown at plan time. As a trigger, it replaces a resource once and leaves no difference."""
 LOOKUPS: Final[Mapping[str, tuple[str, type[DataAwsSecurityGroups | DataAwsNetworkInterfaces], str]]] = {
     "aws_security_group": ("security-group", DataAwsSecurityGroups, "group-id"),
     "aws_network_interface": ("network-interface", DataAwsNetworkInterfaces, "network-interface-id"),
@@ -119,9 +119,9 @@ class RolloutOrder:
                 "revision": revision.id,
                 "unfinished": f'${{{is_finished} ? "" : {EMPTY_AFTER_APPLY}}}',
             },
-            # The provider does not use this argument here, so it can record which plan has run the check.
+            # The provider ignores `terraform_key` here, so it can store the time of the plan that ran the check.
             terraform_key=STORED_PLAN_TIME,
-            # The override lasts for one apply, and the next one must not invoke the function again without it.
+            # The override in `input` lasts for one apply. Its removal must not invoke the function again.
             lifecycle=TerraformResourceLifecycle(ignore_changes=["input", "terraform_key"]),
             depends_on=after,
         )
@@ -154,7 +154,7 @@ class RolloutOrder:
             "finished",
             resource_id=self._tagged_id,
             key=TAG_PREFIX + node_id,
-            # The function returns something only if it has skipped the node.
+            # The function returns null unless it has skipped the node.
             value=f'{self._revisions[node_id]}${{{resource_address(wait)}.result == "null" ? "" : "-skipped"}}',
             depends_on=[self._reject_drift(wait, node_id, node, check)],
         )
@@ -183,7 +183,7 @@ class RolloutOrder:
 
 
 class _IgnoredTags(TerraformElement):
-    """Keeps a resource from removing tags, whatever `ignore_changes` it gets from overrides and Aspects."""
+    """Adds tags to a resource's `ignore_changes`, in a way that overrides and Aspects cannot undo."""
 
     def __init__(self, resource: TerraformResource, keys: Sequence[str]) -> None:
         super().__init__(resource, "ignored-tags")

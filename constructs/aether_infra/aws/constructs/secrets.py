@@ -37,7 +37,7 @@ class NodeSecrets(Construct):
         name: name of the cluster.
         given: environment variables, each with the ARN of an SSM parameter or a Secrets Manager secret. Append `:KEY::`
             to select a key of a JSON secret.
-        kms_key_arn: KMS key for the generated secrets; default: the AWS managed key. Those in `given` can use any key.
+        kms_key_arn: KMS key for the generated secrets; default: the AWS managed key. Given secrets can use any key.
 
     Attributes:
         references: the ARN of each variable's value.
@@ -93,7 +93,7 @@ class NodeSecrets(Construct):
             secret_id=secret.id,
             secret_string_wo=value,
             secret_string_wo_version=1,
-            # If the user's own keys replace these, this defers the deletion until the nodes have been updated.
+            # If the user's own keys replace the generated ones, the deletion waits until the nodes are updated.
             lifecycle=TerraformResourceLifecycle(create_before_destroy=True),
         )
         return version.secret_id
@@ -158,7 +158,7 @@ def _sort_by_service(arns: set[str], scope: Construct | None) -> tuple[list[str]
         elif scope and ARN_ATTRIBUTE.fullmatch(resolve_tokens(scope, start)):
             secrets.add(start)
             parameters.add(start)
-        else:  # It may be a secret or a parameter, and may have a JSON key or no suffix.
+        else:  # The ARN may be a secret's or a parameter's, and may have a JSON key or lack the suffix.
             secret, pattern = map(to_token, _parse_arn(to_expression(arn)))
             secrets |= {secret, pattern}
             parameters.add(secret)

@@ -50,7 +50,7 @@ class Peer:
     group_id: str | None = None
     prefix_list_id: str | None = None
     weight: int = 1
-    """The number of rules that AWS counts. Source:
+    """The number of rules that AWS counts for this peer. Source:
     https://docs.aws.amazon.com/vpc/latest/userguide/managed-prefix-lists.html (as of 2027-01)."""
 
     @property
@@ -87,7 +87,7 @@ class SecurityGroup(Construct):
     Attributes:
         id: id of the security group, such as `sg-0123456789abcdef0`.
         is_existing: whether it was passed as `existing`.
-        rules: the rules that it has created, including those in other groups.
+        rules: the rules that this construct has created, including those in other groups.
     """
 
     def __init__(
@@ -105,9 +105,9 @@ class SecurityGroup(Construct):
         self.rules: list[VpcSecurityGroupIngressRule | VpcSecurityGroupEgressRule] = []
         self._connections: dict[tuple[str, str, str], list[SecurityGroup]] = {}
         self._rule_counts = Counter[tuple[Direction, str, bool]]()
-        """The number of rules by direction, group and IP version, each of which has its own quota."""
+        """The number of rules by direction, group and IP version. Each combination has its own quota."""
         self._future_peers: list[tuple[str, str]] = []
-        """The names of an existing group, and of a new one that its rules must name."""
+        """Pairs of names: an existing group, and a new group that it needs a rule for."""
         warn_in_team_stack(self, self._find_warnings)
 
     def _find_warnings(self) -> Iterator[Problem | str]:
@@ -210,7 +210,7 @@ class SecurityGroup(Construct):
             cidr: the source CIDR range, or the item of a list that is unknown until apply. Such a value must be IPv4.
             group_id: the source security group, instead of `cidr`.
             prefix_list_id: the source prefix list, instead of `cidr`.
-            max_entries: the maximum size of that list. AWS counts the rule as that many.
+            max_entries: the maximum size of the prefix list. AWS counts the rule as that many rules.
             port: TCP port.
         """
         peer = Peer(cidr=cidr, group_id=group_id, prefix_list_id=prefix_list_id, weight=max_entries)
@@ -237,7 +237,7 @@ class SecurityGroup(Construct):
         return self._add_rule("egress", id_, Peer(cidr=cidr, group_id=group_id), port, count=count)
 
     def _allow_dns(self, servers: Sequence[str]) -> None:
-        """Allow queries to a VPC's own DNS servers. Security groups do not filter those to the VPC's resolver."""
+        """Allow queries to a VPC's own DNS servers. Queries to the VPC's resolver need no rule."""
         ranges = {label(self, each): f"{each}/32" for each in servers}
         if is_unknown(servers):
             ranges = {"servers": Token.as_list(Fn.formatlist("%s/32", [servers]))[0]}
@@ -262,7 +262,7 @@ class SecurityGroup(Construct):
         key = (direction, group.id, peer.is_ipv6)
         self._rule_counts[key] += peer.weight
         GROUP_RULES.enforce(f"security group {self.name}", self._rule_counts[key])
-        # Whoever may not change this group cannot be expected to change a database's or a load balancer's.
+        # A principal that may not change this group probably may not change a database's or a load balancer's either.
         is_created = not (group if isinstance(group, SecurityGroup) else self).is_existing
         rule = Rule(
             direction=direction,
@@ -297,7 +297,8 @@ class SecurityGroup(Construct):
             lifecycle=TerraformResourceLifecycle(create_before_destroy=True) if peer.cidr else None,
         )
         self.rules.append(resource)
-        # A client that is in both the old and the new range must not lose access. Two prefix lists may not fit.
+        # Delete an old range last, so that a client in both the old and the new range keeps access. A prefix list is
+        # not deferred, because two lists may exceed the group's quota.
         if peer.cidr:
             defer_deletion(resource)
         return resource

@@ -41,7 +41,7 @@ PARTS: Final = {
     "manager_security_group": "manager/security-group",
     "manager_file_system_security_group": "manager/journal/security-group",
 }
-"""The path of the construct that each key for an existing role or security group configures."""
+"""For each key that names an existing role or security group, the path of the construct that it configures."""
 
 
 class _SharedArguments(AwsArguments):
@@ -94,7 +94,7 @@ class AwsStack(InfrastructureStack[AwsConfig]):
         return self.section.is_internet_facing
 
     def describe_requirements(self) -> dict[str, Any]:
-        """Describe the roles and security groups of a cluster on Fargate, each under the key for an existing one."""
+        """Describe the roles and security groups of a cluster on Fargate, each named by its key in `[cloud.aws]`."""
         aws = self.section
         keys = aws.role_keys | (aws.group_keys if aws.vpc_id else {})
         found: dict[str, Any] = {each.node.path: each for each in self.node.find_all()}
@@ -141,7 +141,7 @@ class AwsStack(InfrastructureStack[AwsConfig]):
         provider = None
         if (
             aws.hosted_zone_role_arn
-        ):  # Even without a domain, Terraform needs it to delete the former records.
+        ):  # Even without a domain, Terraform needs this provider to delete the former records.
             chain = filter(None, (aws.assume_role, aws.hosted_zone_role_arn))
             roles = [AwsProviderAssumeRole(role_arn=each) for each in chain]
             provider = AwsProvider(self, "aws-dns", alias="dns", region=aws.region, assume_role=roles)
@@ -267,7 +267,7 @@ class AwsStack(InfrastructureStack[AwsConfig]):
         )
 
     def _protect_listener_rule(self) -> None:
-        """Protect it like a load balancer, because Terraform deletes it before another one serves the cluster."""
+        """Protect the rule like a load balancer, because Terraform deletes it before its replacement serves."""
         if self.load_balancer and self.section.shares_load_balancer:
             for rule in self.load_balancer.rules:
                 add_protection(rule, protect=self.protect)

@@ -38,9 +38,9 @@ def allow_exec(task_role: ServiceRole, logs: Logs) -> None:
 
 
 def allow_start(execution_role: ServiceRole, name: str, statements: Sequence[Statement]) -> None:
-    """Add the policy with which ECS starts tasks. If it has room, ECS may also pull the agent that GuardDuty injects.
+    """Add the policy with which ECS starts tasks. If the role has room, also allow pulling GuardDuty's agent.
 
-    That image is in an account of AWS that differs by region. Source:
+    The agent's image is in an AWS-owned account that differs by region. Source:
     https://docs.aws.amazon.com/guardduty/latest/ug/prereq-runtime-monitoring-ecs-support.html (as of 2026-12).
     """
     location = f"{partition(execution_role)}:ecr:{region(execution_role)}"

@@ -1,6 +1,6 @@
 """What a team adds to the nodes' Fargate tasks: sidecars, log drivers, dependencies and shared volumes.
 
-The rules are those that ECS would enforce during the apply, and those that keep a node running. Sources:
+This module checks what ECS would reject during the apply, and what would keep a node from running. Sources:
 `ContainerDependency`, `FirelensConfiguration` and `LogConfiguration` in the API reference of ECS (as of 2026-12).
 """
 
@@ -86,7 +86,7 @@ class Sidecar:
         if self.firelens:
             options = {"options": self.firelens_options} if self.firelens_options else {}
             definition["firelensConfiguration"] = {"type": self.firelens, **options}
-            # ECS would add this, and every plan would then replace the task definition. Source:
+            # ECS would add this user by itself, and every plan would then replace the task definition. Source:
             # https://github.com/hashicorp/terraform-provider-aws/pull/41394 (as of 2026-12).
             definition["user"] = "0"
         return definition

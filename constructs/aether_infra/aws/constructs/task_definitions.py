@@ -91,7 +91,7 @@ class NodeContainer:
 
 @frozen
 class _Task:
-    """A task definition, and its arguments that follow later changes unless the team has assigned them."""
+    """A task definition, and the arguments that `update` rewrites unless the team has assigned them."""
 
     definition: EcsTaskDefinition
     containers: DerivedArgument
@@ -186,7 +186,7 @@ class TaskDefinitions:
             task.definition.put_volume([*volumes, EcsTaskDefinitionVolume(name=name)])
 
     def update(self, method: str) -> None:
-        """Write the changes of a public method into the task definitions, and warn of those that it cannot reach."""
+        """Write the changes of a public method into the task definitions. Warn if a team's assignment hides them."""
         for node_id, task in self._tasks.items():
             task.containers.update(self._render_containers(node_id))
             task.memory.update(str(self.size.memory_mib))

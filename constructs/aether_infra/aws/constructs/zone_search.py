@@ -1,4 +1,4 @@
-"""Finds the Route 53 zone of a host name, and warns of the zones that would keep clients from resolving it.
+"""Finds the Route 53 zone of a host name, and warns of zones that would keep clients from resolving the name.
 
 The checks use only what the stack reads anyway. A data source inside a `check` block is read again in every apply, so
 no plan would be empty. `doctor` makes the further lookups.
@@ -29,7 +29,7 @@ KEYS: Final = {
 
 
 def name_setting(scope: Construct, argument: str) -> str:
-    """How the user of a stack sets an argument of `Domain`."""
+    """Return the name by which a stack's user sets an argument of `Domain`: a key, or the argument itself."""
     return KEYS[argument] if is_own_stack(stack_of(scope)) else f"{argument}="
 
 
@@ -68,7 +68,7 @@ class ZoneSearch:
         return DataAwsRoute53Zone(self._scope, f"{prefix}zone", name=name, private_zone=False).id
 
     def _warn_of_private_zones(self, id_: str, host: str, contains_host: str) -> None:
-        """A VPC's resolver never falls back to the public zone.
+        """Warn of each private zone that contains the name, because a VPC never falls back to the public zone.
 
         Source: https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/hosted-zone-private-considerations.html.
         """
@@ -83,7 +83,7 @@ class ZoneSearch:
 
 
 def warn_of_better_zone(record: Route53Record, found_id: str, *, setting: str) -> None:
-    """Make plans warn while a record stays in another zone than the one that the search finds now."""
+    """Make plans warn while a record is not in the zone that the search now finds."""
     message = (
         "A record stays in its zone, although the search now finds another one. Once that zone is delegated, the "
         f"name resolves only from there. Set {setting} to the new zone to move the record, or to the present one."
@@ -95,7 +95,7 @@ def warn_of_better_zone(record: Route53Record, found_id: str, *, setting: str) -
 
 
 def warn_once_of_given_zone(scope: Construct, zone_id: str, *, is_given: bool) -> None:
-    """Make the first plan that validates a certificate in a given zone say that the zone must be public.
+    """Warn that a given zone must be public, but only in the first plan that validates a certificate in it.
 
     The first plan is also recorded for a zone that the search has found, so that pinning that zone causes no warning.
     """
