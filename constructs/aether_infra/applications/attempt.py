@@ -36,7 +36,7 @@ class Step:
     """Instance counts by artifact."""
     added: Sequence[str]
     datasources: Collection[str]
-    """The datasources that it migrates."""
+    """The datasources that this blueprint migrates."""
 
 
 def send_blueprint(api: ManagementApi, coordinates: str) -> None:
@@ -64,7 +64,7 @@ class Attempt:
         self._removals = 0
 
     def send_if_due(self, now: float, timeout_seconds: float) -> None:
-        """Send the blueprint, or send it again. A node that has not responded in time may still carry it out."""
+        """Send the blueprint, or repeat the request when due. A request that times out may still take effect."""
         if not self._is_due(now):
             return
         self._sent_at = time.monotonic()
@@ -105,7 +105,7 @@ class Attempt:
         return not is_answered and self._was_sent_before(now - REPEAT_SECONDS) and not self._is_migrating(now)
 
     def _is_migrating(self, now: float) -> bool:
-        """A repeated request releases a migration's lock, so it can run twice (`SchemaOrchestratorService`)."""
+        """Whether a migration is under way. Repeating the request could run it twice (`SchemaOrchestratorService`)."""
         if self._sent_at is None or not self._step.datasources:
             return False
         migrations = responses.read_migrations(self._api)
@@ -148,7 +148,7 @@ class Attempt:
         is_settled = self._was_sent_before(time.monotonic() - REPEAT_SECONDS / 2)
         if is_removed and is_settled and (cause := responses.read_rollback_cause(self._api, id_)):
             raise CommandError(f"{id_} was rolled back: {cause}")
-        if self._removals > 1:  # the first may be a repeated write of an earlier deletion
+        if self._removals > 1:  # The first removal may be Aether repeating an earlier deletion.
             raise CommandError(f"Aether has removed {id_}. The cause is in aether-infra logs")
 
 
@@ -162,9 +162,9 @@ class _NewFailures:
         self._known = set(responses.read_failures(api))
 
     def read(self, nodes: Membership) -> str:
-        """A line for the latest failure of each slice."""
+        """Return one line for the latest new failure of each slice."""
         failures = responses.read_failures(self._api)
-        if nodes.observer != self._observer:  # each node has its own events
+        if nodes.observer != self._observer:  # each node has its own list of events
             self._observer = nodes.observer
             self._known = set(failures)
         latest = {each.artifact: each for each in failures if each not in self._known}

@@ -1,8 +1,8 @@
-"""Give a version coordinates that differ from those of the running one wherever the content differs.
+"""Give a new version its own coordinates wherever its content differs from that of the running version.
 
-A node cannot run two builds under the same coordinates. So a version number that is used again, such as a SNAPSHOT,
-gets a suffix on the nodes and in the record. The suffix is a digest of all that the slice depends on, so an unchanged
-slice keeps its coordinates, and keeps running.
+A node cannot run two builds under the same coordinates. A version number that is used again, such as a SNAPSHOT,
+therefore gets a suffix on the nodes and in the record. The suffix is a digest of everything that the slice depends on,
+so an unchanged slice keeps its coordinates and keeps running.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def add_builds(new: Package, old: Package, previous: Version | None) -> Package:
 
 
 def keep_coordinates(new: Package, *recorded: Version | None) -> Package:
-    """Return a version without suffixes, and add the JARs that the repository may have only with one."""
+    """Return a version without suffixes. Its `jars` include those that the repository may have only with a suffix."""
     renamed = {
         strip_builds(name) for each in recorded if each for name in each.slices if name != strip_builds(name)
     }
@@ -71,14 +71,14 @@ def _require_jars(new: Package) -> dict[str, Slice]:
 def _choose_suffixes(
     new: Package, slices: Mapping[str, Slice], old: Package, previous: Version | None
 ) -> dict[str, str]:
-    """A caller has the coordinates of the slices that it calls, so their suffixes change its content too."""
+    """Return the suffix of each slice that needs one. A caller contains its callees' coordinates, so it changes too."""
     running = old.version.slices
     recorded = {**(previous.slices if previous else {}), **running}
     used = {*recorded, *map(strip_builds, running)}
     resources = new.blueprint.files.get(RESOURCES, b"")
     has_new_settings = resources != old.blueprint.files.get(
         RESOURCES, b""
-    )  # A slice reads them at its start.
+    )  # A slice reads its settings only when it starts.
     suffixes: dict[str, str] = {}
     for name in _sort_callees_first(slices):
         sha1 = new.version.slices[name].sha1

@@ -16,9 +16,9 @@ from aether_infra.applications.desired import Record, SharedState
 from aether_infra.remote.management_api import ApiError, ManagementApi
 
 START_SECONDS: Final = 180
-"""By then, a node is in the load balancer or reports `not-serving`."""
+"""The time after its start by which a node is in the load balancer or reports `not-serving`."""
 REPORT_SECONDS: Final = 120
-"""A supervisor confirms its problems about once a minute, with its test write and in its log."""
+"""The age at which a report is outdated. A supervisor confirms its problems about once a minute, with a test write."""
 
 
 @frozen
@@ -28,11 +28,11 @@ class CoreReports:
     state: SharedState
     nodes: Collection[str]
     on_duty_at: Mapping[str, float]
-    """When each process has reported for duty, by the same clock as its keys (`NodeDeploymentManager.java`)."""
+    """When each node's process went on duty, by the clock that dates its keys (`NodeDeploymentManager.java`)."""
 
     @classmethod
     def read(cls, api: ManagementApi, state: SharedState, nodes: Collection[str]) -> Self:
-        """Read when the nodes have started. If that fails, none counts as new."""
+        """Read when the nodes have started. If that fails, no node counts as starting."""
         on_duty_at = {}
         if state.reports and api.dialect.reuses_ids:
             with suppress(ApiError), api.expecting("list of lifecycle states"):
@@ -43,7 +43,7 @@ class CoreReports:
 
     @property
     def starting(self) -> set[str]:
-        """The new processes that have not yet passed enough health checks for every load balancer."""
+        """The nodes that have just started, and have not yet passed enough health checks for every load balancer."""
         now = time.time()
         new = (node for node in self.nodes if abs(now - self.on_duty_at.get(node, 0)) < START_SECONDS)
         return {
@@ -71,4 +71,4 @@ class CoreReports:
 NO_REPORTS: Final = CoreReports(
     SharedState(Record(), applied="", reports={}, locks={}, addresses={}, stalled={}, inactive={}), (), {}
 )
-"""Stands for keys that cannot be read."""
+"""The value to use if the keys cannot be read."""

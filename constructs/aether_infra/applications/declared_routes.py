@@ -46,7 +46,7 @@ class DeclaredRoute:
 
     @property
     def rank(self) -> list[bool]:
-        """Of the routes that match a path, the greatest wins: from left to right, a literal beats a parameter."""
+        """The route's precedence: the greatest rank wins, so from left to right a literal beats a parameter."""
         return [each != PARAMETER for each in self.segments]
 
 

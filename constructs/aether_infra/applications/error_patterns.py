@@ -23,13 +23,13 @@ from aether_infra.applications.packing import UNIX
 from aether_infra.progress import report
 
 FILES: Final = ("routes.toml", "routes-base.toml")
-"""The first overrides the second."""
+"""Settings in the first file override those in the second."""
 GENERATED_METHOD: Final = b"errorMapper"
 STATUS: Final = re.compile(r"[45][0-9]{2}")
 
 
 def add_error_patterns(jar: Slice) -> Slice:
-    """The same slice with its patterns in a file beside its router. Each line has a status and a regular expression."""
+    """Return the slice with its error patterns in a file beside its router: a status and a regex on each line."""
     router = jar.routers[0] if jar.is_file and jar.routers and jar.declared_routes else ""
     if not router or GENERATED_METHOD not in read_class(jar.content, router):
         return jar
@@ -52,7 +52,7 @@ def add_error_patterns(jar: Slice) -> Slice:
 
 
 def _read_tables(jar: Slice, router: str) -> list[Any] | None:
-    """The tables of the JAR that comes from the same build, as its router shows. None if there is no such JAR."""
+    """Read `[errors]` from the plain JAR with the same router class, and so the same build. None if there is none."""
     package = router.rpartition("/")[0]
     for other in sorted(jar.path.parent.glob("*.jar"), key=lambda each: each.name, reverse=True):
         with suppress(KeyError, ValueError, *ZIP_ERRORS), zipfile.ZipFile(other) as plain:
@@ -63,7 +63,7 @@ def _read_tables(jar: Slice, router: str) -> list[Any] | None:
 
 
 def _list_rules(tables: Sequence[Any]) -> Iterator[tuple[str, str]]:
-    """An explicit name comes before all patterns. Like Aether, this ignores what it cannot read."""
+    """Yield each status with a regex, explicit names first. Like Aether, this ignores invalid entries."""
     valid = [table for table in tables if isinstance(table, Mapping)]
     for explicit in (table["explicit"] for table in valid if isinstance(table.get("explicit"), Mapping)):
         for name, status in explicit.items():

@@ -1,4 +1,4 @@
-"""A connection to a cluster that outlives the node through which it was opened."""
+"""A connection to a cluster that switches to another core node if its node fails."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ REQUEST_SECONDS: Final = 2
 TRANSFER_SECONDS: Final = 15
 """The timeouts of the first attempt to read a document and to transfer a JAR. Each retry doubles them."""
 UPLOAD_SECONDS_PER_MIB: Final = 4
-"""A repeated upload reports success before the chunks of the first one have reached the other nodes."""
+"""Extra time for an upload. Retrying is unsafe: it reports success before the first attempt has reached all nodes."""
 RETRY_SECONDS: Final = 0.25
 UNREACHABLE_SECONDS: Final = 30
 NODE_FAILURES: Final = (0, HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABLE, HTTPStatus.GATEWAY_TIMEOUT)
-"""No response, or that of a load balancer whose target has died."""
+"""The statuses that mean a failed node: no response (0), or a load balancer's response for a dead target."""
 
 
 class NoCoreNodeError(CommandError):
@@ -46,7 +46,7 @@ class Endpoint:
     """When a node last responded slowly."""
 
     def note_response(self, seconds: float) -> None:
-        """Learn from the time that a node has taken to respond with a document."""
+        """Adapt the read timeout to the time that a node has taken to respond with a document."""
         self.read_seconds = max(self.read_seconds, 2 * seconds)
         if seconds > REQUEST_SECONDS:
             self.slow_at = time.monotonic()
@@ -54,7 +54,7 @@ class Endpoint:
 
 @frozen
 class FailoverApi(ManagementApi):
-    """Repeats a request on another core node if its own fails. Every request must be idempotent."""
+    """Repeats a request on another core node if the current node fails. Every request must be idempotent."""
 
     endpoint: Endpoint = field(kw_only=True)
 
@@ -150,15 +150,15 @@ class FailoverApi(ManagementApi):
 def _first_timeout(path: str, body: bytes) -> float:
     if path.startswith("/repository/"):
         return TRANSFER_SECONDS + UPLOAD_SECONDS_PER_MIB * len(body) / 2**20
-    return inf  # the caller limits a change
+    return inf  # the caller sets the timeout of a write
 
 
 def find_peers(url: str, addresses: Mapping[str, str]) -> list[str]:
-    """The URLs of all core nodes, if `url` is the address of one. Otherwise they are probably out of reach."""
+    """Return the URLs of all core nodes if `url` has a core node's address. Otherwise they are probably unreachable."""
     parts = urlsplit(url)
     if parts.hostname not in addresses.values():
         return []
-    # The API key goes to these addresses, and a less privileged key can write them.
+    # Accept only private addresses: they receive the API key, and a less privileged key can write the list.
     hosts = sorted(filter(_is_private, addresses.values()))
     return [parts._replace(netloc=f"{host}:{parts.port}" if parts.port else host).geturl() for host in hosts]
 

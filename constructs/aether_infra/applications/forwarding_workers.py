@@ -24,6 +24,6 @@ def list_forwarding_workers(nodes: Membership) -> list[str]:
 
 
 def reject_forwarding_workers(nodes: Membership) -> None:
-    """Raise a CommandError if the cluster has any."""
+    """Raise a CommandError if the cluster has forwarding workers."""
     if workers := list_forwarding_workers(nodes):
         raise CommandError(f"nothing was changed, because {PROBLEM}: {', '.join(workers)}\n{UPGRADE_STEP}")

@@ -1,8 +1,8 @@
 """Find out which instances run.
 
 Aether 1.0.0-alpha can apply concurrent writes twice, or in a different order on each node. So it can list a running
-instance as `LOADING` or `ACTIVATING`, and an unloaded one as `ACTIVE`. The node's events reveal the former, and the
-reports of the supervisors the latter: see `verify-instances.sh`.
+instance as `LOADING` or `ACTIVATING`, and an unloaded one as `ACTIVE`. The node's events reveal the first mistake, and
+the supervisors' reports reveal the second: see `verify-instances.sh`.
 """
 
 from __future__ import annotations
@@ -36,12 +36,12 @@ def _correct_states(
 ) -> dict[str, str]:
     artifact = listed.artifact
     states = dict(listed.states)
-    # Unloading also records an activation, so a single one does not prove that a version can start.
+    # Unloading also records an activation, so one node's event does not prove that a version can start.
     can_start = "ACTIVE" in states.values() or all(activated.get((artifact, node)) for node in states)
     for node, state in listed.states.items():
         if artifact in inactive.get(node, ()):
             states[node] = LOST if state == "ACTIVE" else state
-        # A node keeps only its recent events. Without one, the report decides.
+        # A node keeps only its recent events. Without an event, the supervisor's report decides.
         elif state in STARTING and can_start and activated.get((artifact, node), node in inactive):
             states[node] = "ACTIVE"
     return states

@@ -23,13 +23,13 @@ from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.membership import read_membership
 
 REWRITE_SECONDS: Final = 5
-"""A node can miss the write of a record, or apply an earlier one again."""
+"""How long to wait before writing the record again. A node can miss a write, or apply an earlier one again."""
 KEEPER_SETTING: Final = "infra.keeper"
 """How Aether lists `$AETHER_INFRA_KEEPER` (EnvironmentConfigSource.java), which the supervisor sets."""
 
 
 def is_restored(api: ManagementApi, state: SharedState, nodes: Membership) -> bool:
-    """Whether the record has every finished deployment. After a restart of all nodes, only their disks have them.
+    """Whether the record has every finished deployment. After a restart of all nodes, only the disks have them.
 
     A quorum saves each deployment, so the reports of any quorum include it. Nodes without a supervisor never report.
     """
@@ -68,7 +68,7 @@ class Ledger:
 
     @property
     def is_changed(self) -> bool:
-        """Whether a record other than `record` may have been written."""
+        """Whether this transaction may have written a record that differs from `record`."""
         return self._generation != self.record.generation
 
     def was_replacing(self, version: Version) -> bool:
@@ -85,7 +85,7 @@ class Ledger:
         self._check_storage(state)
 
     def adopt(self) -> None:
-        """Record what other tools have deployed. After an interruption, the nodes would otherwise stop it."""
+        """Record the applications of other tools. Otherwise the nodes would stop them after an interruption."""
         if self.record != self.state.record:
             self.write(self.record)
             self.record = evolve(self.record, generation=self._generation)
@@ -103,7 +103,7 @@ class Ledger:
         self._mark(0)
 
     def mark_finished(self) -> None:
-        """Announce that the record is applied, if it was before. Without the lock, that is left to the leader."""
+        """Announce that the record is applied, if the previous one was. If the lock is lost, the leader does so."""
         with suppress(LockLostError):
             self._mark(self._generation if self.state.is_applied else 0)
 
@@ -117,7 +117,7 @@ class Ledger:
             delete_key(self._session.api, f"{Key.OVERLAP}.{base_of(version.id)}")
 
     def write(self, record: Record) -> None:
-        """Write a record with a generation above those on all disks, so that no node restores another one."""
+        """Write a record with a generation above that on every disk, so that no node restores an older record."""
         state = self._session.lock.verify(self._session.api)
         highest = max([self._generation, state.record.generation, *_saved_generations(state, self.nodes)])
         if highest > self._generation and not self.state.reports:
@@ -134,7 +134,7 @@ class Ledger:
             self.mark_unapplied()
             self._wait_until_saved(record)
         except LockLostError:
-            # The nodes save the record whoever has the lock.
+            # The nodes save the record even if this command has lost the lock.
             state = SharedState.read(self._session.api)
             if str(state.record) != str(evolve(record, generation=self._generation)) or not self._is_saved(
                 state
@@ -170,7 +170,7 @@ class Ledger:
             self._check_storage(state)
 
     def _wait_for_restored_state(self) -> SharedState:
-        """Read the keys once no node has a newer record on disk, as it does after a restart of all nodes."""
+        """Wait until no node has a newer record on disk, as after a restart of all nodes, and return the keys."""
         for _ in self._session.poll():
             state = SharedState.read(self._session.api)
             if is_restored(self._session.api, state, self.nodes):

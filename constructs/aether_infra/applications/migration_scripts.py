@@ -16,7 +16,7 @@ from aether_infra.applications.jars import Blueprint
 
 MAX_NUMBER: Final = 2**31 - 1
 NAME: Final = re.compile(r"(?s)(?:R.*?|[VUB](?P<number>[+-]?\d+))__(?P<description>.*)\.sql")
-"""Aether ignores what stands between an `R` and the first two underscores."""
+"""Matches a script's name. Aether ignores the text between an `R` and the first two underscores."""
 
 
 class ScriptKind(StrEnum):
@@ -74,7 +74,7 @@ def _parse(path: str, content: bytes, blueprint: str) -> Script:
     match = NAME.fullmatch(name)
     if not match or not match["description"]:
         return Script(path, content, blueprint)
-    number = float(match["number"] or 0)  # Unlike `int`, it accepts any number of digits.
+    number = float(match["number"] or 0)  # Unlike `int`, `float` accepts any number of digits.
     if not -MAX_NUMBER - 1 <= number <= MAX_NUMBER:
         return Script(path, content, blueprint)
     return Script(path, content, blueprint, ScriptKind(name[0]), int(number), match["description"])

@@ -20,7 +20,7 @@ from aether_infra.remote.management_api import ManagementApi
 
 @frozen(kw_only=True)
 class ReleaseOptions:
-    """How to release. `begin` describes the first four."""
+    """The options of a release. `begin` in `transaction.py` describes the first four."""
 
     timeout_seconds: float
     start_seconds: float = START_SECONDS

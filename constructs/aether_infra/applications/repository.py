@@ -39,12 +39,12 @@ def read_size(api: ManagementApi, coordinates: str) -> int:
         match api.fetch(f"/repository/info/{directory}"):
             case {"size": int(size)}:
                 return size
-    # That route responds with status 500 to a missing JAR as to any failure (RepositoryRoutes.java).
+    # The route above responds with status 500 both to a missing JAR and to a failure (RepositoryRoutes.java).
     return len(download(api, coordinates) or b"")
 
 
 def upload(api: ManagementApi, content: bytes, coordinates: str = "") -> str:
-    """Store a JAR, by default under coordinates made from its content, and return them."""
+    """Store a JAR, and return its coordinates. By default, they are derived from its content."""
     coordinates = coordinates or coordinates_of(content)
     try:
         api.send("PUT", f"/repository/{repository_path(coordinates)}", content, "application/java-archive")

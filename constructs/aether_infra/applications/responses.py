@@ -52,7 +52,7 @@ class Failure:
     """An event that reports a failed instance."""
 
     event: str
-    """Distinguishes it from the node's other events, which have no ids."""
+    """The event as JSON. Events have no ids, so only this distinguishes them."""
     artifact: str
     node: str
     cause: str
@@ -146,7 +146,7 @@ def read_failures(api: ManagementApi) -> list[Failure]:
 
 
 def read_rollback_cause(api: ManagementApi, id_: str) -> str:
-    """Why Aether has rolled back a blueprint; empty if it has not, or if this release does not report it."""
+    """Why Aether has rolled back a blueprint; empty if it has not, or if this version of Aether does not report it."""
     if not api.dialect.failed_statuses:
         return ""
     with api.expecting("blueprint status"):

@@ -19,7 +19,7 @@ from aether_infra.remote.membership import read_membership
 
 POLL_SECONDS: Final = 0.1
 SLOW_SECONDS: Final = 60
-"""How long a slow response counts as a sign that the nodes lack CPU. Their own reports cover the same time."""
+"""How long a slow response counts as a sign that the nodes lack CPU. The nodes' CPU reports cover the same period."""
 
 
 class Session:
@@ -33,17 +33,17 @@ class Session:
         self._leader_since = 0.0
         self._has_warned = False
         self.load_seconds = 0.0
-        """The time that the nodes need for the JARs of this change, which each wait for an instance adds."""
+        """The time that the nodes need to load the JARs of this change. It extends each wait for an instance."""
         self.is_down = False
-        """Whether the command has stopped an application for which nothing else serves."""
+        """Whether the command has stopped an application, and no version of it serves."""
 
     def begin_downtime(self) -> None:
-        """Extend no wait from now on, because requests fail meanwhile."""
+        """Record that the application is about to stop. Progress no longer extends a wait, because requests fail."""
         self.lock.shorten()
         self.is_down = True
 
     def end_downtime(self) -> None:
-        """The application serves again."""
+        """Record that the application serves again."""
         self.lock.lengthen()
         self.is_down = False
 
@@ -53,7 +53,7 @@ class Session:
         self._leader = ""
 
     def poll(self, problem: str = "") -> Iterator[float]:
-        """Yield the time until the deadline. Then raise a CommandError, if there is a `problem` to name."""
+        """Yield the current time at each poll. At the deadline, raise a CommandError if `problem` is given."""
         while time.monotonic() < self.api.deadline - POLL_SECONDS:
             self.lock.check()
             yield time.monotonic()
@@ -75,7 +75,7 @@ class Session:
                 yield now, nodes
 
     def seconds_led(self, since: float) -> float:
-        """How much of the time since a moment the current leader has had."""
+        """The seconds since `since`, counting only the time during which the current leader has been the leader."""
         return time.monotonic() - max(since, self._leader_since)
 
     def timed_out(self, problem: str) -> CommandError:
@@ -106,9 +106,9 @@ class Session:
 
 
 class Patience:
-    """The clock of one wait. Unless the application is down, progress starts it again.
+    """The timer of one wait. Unless the application is down, progress restarts it.
 
-    Aether shows no progress while it loads a JAR, so a lack of CPU counts too.
+    Aether shows no progress while it loads a JAR, so a lack of CPU also restarts the timer.
     """
 
     def __init__(self, session: Session) -> None:
@@ -121,14 +121,14 @@ class Patience:
         self._since = time.monotonic()
 
     def observe(self, facts: Iterable[Hashable]) -> None:
-        """Count a new fact as progress. One that returns, as in a crash loop, is none."""
+        """Count each new fact as progress. A fact that was seen before, as in a crash loop, does not count."""
         new = {*facts} - self._seen
         self._seen |= new
         if new and not self._session.is_down:
             self.restart()
 
     def has_waited(self, seconds: float) -> bool:
-        """Whether the current leader has had some time, and made no progress."""
+        """Whether the current leader has made no progress for `seconds`, plus the time to load the JARs."""
         if self._session.seconds_led(self._since) <= seconds + self._session.load_seconds:
             return False
         if self._session.is_down or not self._session.warn_if_slow():

@@ -1,4 +1,4 @@
-"""Warn about the core nodes that have not saved a change. A quorum has, so the change itself has succeeded."""
+"""Warn about the core nodes that have not saved a change. A quorum has saved it, so the change has succeeded."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from aether_infra.remote.membership import read_membership
 POLL_SECONDS: Final = 0.2
 READ_SECONDS: Final = 10
 SAVE_SECONDS: Final = 20
-"""How long the last node may take."""
+"""How long the last node may take to save the change."""
 
 
 def warn_of_unsaved_change(api: ManagementApi, load_seconds: float = 0) -> None:

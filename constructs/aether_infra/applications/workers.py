@@ -18,7 +18,7 @@ from aether_infra.remote.membership import read_membership
 
 POLL_SECONDS: Final = 0.2
 OBSTACLE_SECONDS: Final = 1
-"""The time between two searches for an obstacle, which take several requests."""
+"""The time between two calls of `_find_obstacle`, which sends several requests."""
 READ_SECONDS: Final = 10
 
 
@@ -29,7 +29,7 @@ def wait_for_workers(
     known: Iterable[str] = (),
     released_lock: str = "",
 ) -> None:
-    """Warn about each worker that cannot run the record, or does not in time. The change itself has succeeded.
+    """Warn about each worker that cannot run the recorded versions, or is late. The change itself has succeeded.
 
     Call it without the lock, because workers write no report while it is held.
 
@@ -67,7 +67,7 @@ def _wait(
         waiting = _select_waiting(waiting, state, generation)
         if waiting and time.monotonic() - searched_at >= OBSTACLE_SECONDS:
             if released_lock in state.locks:
-                # Aether has repeated a renewal after the release. No worker would report until the key has expired.
+                # Aether has repeated a renewal after the unlock. No worker would report until the key has expired.
                 with suppress(ApiError):
                     delete_key(api.within(READ_SECONDS), released_lock)
             obstacle = _find_obstacle(api.within(READ_SECONDS), state)
@@ -93,7 +93,7 @@ def _select_waiting(names: Collection[str], state: SharedState, generation: int)
 
 
 def _select_failing(state: SharedState, generation: int) -> set[str]:
-    """The workers that have tried the record, and cannot start one of its versions. A turn must end first."""
+    """The workers that have failed to start a recorded version. A worker that is still switching does not count yet."""
     tried = range(generation, state.record.generation + 1)
     return {
         name
@@ -103,7 +103,7 @@ def _select_failing(state: SharedState, generation: int) -> set[str]:
 
 
 def _find_obstacle(api: ManagementApi, state: SharedState) -> str:
-    """Name what delays even a healthy worker."""
+    """Return the reason why even a healthy worker is delayed; empty if there is none."""
     if state.locks:
         return "workers do not report during another deployment"
     if any(each.state == "switching" for each in state.workers.values()):
@@ -114,7 +114,7 @@ def _find_obstacle(api: ManagementApi, state: SharedState) -> str:
 
 
 def _find_absent_nodes(api: ManagementApi) -> str:
-    """Such a node may also be down for days, so nothing waits for it."""
+    """Return the delay that disconnected core nodes may cause. They can be down for days, so nothing waits for them."""
     nodes = read_membership(api)
     if absent := sorted({*nodes.core} - {*nodes.connected}):
         return f"{', '.join(absent)} may be starting, and workers do not report meanwhile"

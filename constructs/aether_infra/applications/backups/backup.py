@@ -24,7 +24,7 @@ RETRY_SECONDS: Final = 2
 
 
 class _UnsettledError(Exception):
-    """The cluster cannot give a consistent backup at the moment."""
+    """The cluster cannot provide a consistent backup at the moment."""
 
 
 def take_backup(api: ManagementApi, timeout_seconds: float) -> Backup:
@@ -96,7 +96,7 @@ def _download_version(api: ManagementApi, version: Version) -> dict[str, bytes]:
 
 
 def _download_unrecorded(api: ManagementApi, version: Version) -> dict[str, bytes]:
-    """The slices without a recorded checksum, from wherever the nodes load them."""
+    """Download the slices that have no recorded checksum, from wherever the nodes load them."""
     jars = {}
     for entry in version.slices.values():
         if entry.sha1 != UNKNOWN:
@@ -112,7 +112,7 @@ def _download_unrecorded(api: ManagementApi, version: Version) -> dict[str, byte
 
 
 def _resolve(api: ManagementApi, artifact: str) -> Slice | None:
-    """Return None if a Maven repository withholds the JAR. A private one may respond as if it did not have it."""
+    """Return a slice, or None if no Maven repository provides it. A private repository may deny having the JAR."""
     resolver = Resolver(api)
     try:
         return resolver.resolve(artifact, None, may_exist=True)

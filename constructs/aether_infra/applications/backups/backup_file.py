@@ -47,17 +47,17 @@ FORMAT_1_INSTANCES: Final = 3
 MAX_MIB: Final = 512
 """The limit for the unpacked files, which are held in memory."""
 SEARCH_DEPTH: Final = 4
-"""Reaches `aws-backup-restore_DATE/node-1/applications/desired`."""
+"""The depth at which to search for the record. It reaches `aws-backup-restore_DATE/node-1/applications/desired`."""
 GZIP_MAGIC: Final = b"\x1f\x8b"
 GZIP_LEVEL: Final = 6
-"""The default of gzip itself. Python's is much slower."""
+"""The default level of the gzip command. Python's default is much slower."""
 OTHER_FORMATS: Final = {
     b"PK\x03\x04": Problem("", "is a ZIP file", "unzip it, and pass the backup that it contains"),
     b"BZh": Problem("", "is compressed with bzip2", "decompress it first"),
     b"\xfd7zXZ": Problem("", "is compressed with xz", "decompress it first"),
     b"\x28\xb5\x2f\xfd": Problem("", "is compressed with zstd", "decompress it first"),
 }
-"""By their first bytes."""
+"""The problem to report for each unsupported format, by the file's first bytes."""
 ARCHIVE_ERRORS: Final = (EOFError, OverflowError, ValueError, gzip.BadGzipFile, tarfile.TarError, zlib.error)
 
 P = TypeVar("P", bound=PurePath)
@@ -69,7 +69,7 @@ class Backup:
 
     record: Record
     jars: Mapping[str, bytes] = field(repr=False)
-    """By the coordinates at which they are stored. A JAR without a recorded checksum can be missing."""
+    """The JARs by their stored coordinates. A JAR without a recorded checksum can be missing."""
 
     def slices_of(self, version: Version) -> list[Slice]:
         """The slices of a version whose JARs the backup has."""
@@ -77,7 +77,7 @@ class Backup:
         return [read_slice(self.jars[entry.stored], entry.artifact) for entry in entries]
 
     def libraries_of(self, versions: Iterable[Version]) -> set[str]:
-        """The libraries that some versions name. The record lacks those of another tool's application."""
+        """The libraries that some versions use. The record omits them for an application that another tool deployed."""
         names: set[str] = set()
         for version in versions:
             names |= {entry.artifact for entry in version.entries} - {version.id, *version.slices}
@@ -96,7 +96,7 @@ def with_distinct_id(version: Version) -> Version:
 
 
 def remove_builds(backup: Backup) -> Backup:
-    """Replace the suffixes that the nodes use, and the renamed JARs, by the user's own versions: see `builds.py`."""
+    """Return a backup with the user's own version numbers and JARs, without the suffixes that `builds.py` adds."""
     record = backup.record
     if strip_builds(str(record)) == str(record):
         return backup
@@ -113,7 +113,7 @@ def remove_builds(backup: Backup) -> Backup:
             content = (
                 original_blueprint(read_blueprint(content)).jar if is_blueprint else original_jar(content)
             )
-        # The current versions come first, so a rollback target gives way to them.
+        # The current versions are processed first, so they keep their coordinates if a rollback target's JAR differs.
         place = name if jars.get(name, content) == content else coordinates_of(content)
         jars[place] = content
         sha1 = UNKNOWN if entry.sha1 == UNKNOWN else checksum(content)
@@ -129,7 +129,7 @@ def remove_builds(backup: Backup) -> Backup:
 
 
 def pack_backup(backup: Backup) -> bytes:
-    """Create an archive, and read it back as a restore would. Raises an OutputError if that fails."""
+    """Create an archive, and verify it by reading it as a restore would. Raises an OutputError if that fails."""
     archive = gzip.compress(_pack(backup), GZIP_LEVEL, mtime=0)
     try:
         read_archive(io.BytesIO(archive), "the archive")
@@ -139,7 +139,7 @@ def pack_backup(backup: Backup) -> bytes:
 
 
 def is_replaceable(path: Path) -> bool:
-    """Whether a file is empty, or an archive with a record, JARs and nothing else."""
+    """Whether a backup may overwrite a file: it is empty, or an archive with only a record and JARs."""
     if not path.is_file():
         return False
     if not path.stat().st_size:

@@ -1,4 +1,4 @@
-"""Deploy an application from a backup. The cluster records it as a new change, whatever the backup's generation is."""
+"""Deploy an application from a backup. The cluster records a new change, and ignores the backup's generation."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class Restore:
 
     backup: Backup
     skips_repeatable: bool = False
-    """Whether to remove the repeatable migrations. After a restart, the nodes run all that are recorded."""
+    """Whether to remove the repeatable migrations. After a restart, the nodes would run all that the blueprint has."""
 
     def list_repeatable(self) -> list[str]:
         """The repeatable migrations that a restore would run."""
@@ -36,7 +36,7 @@ class Restore:
         ]
 
     def deploy(self, transaction: Transaction, name: str, cluster: DeployedCluster | None = None) -> None:
-        """Deploy one application. If that replaces a version, a rollback returns to the replaced one.
+        """Deploy one application. If it replaces a running version, that version becomes the rollback target.
 
         `cluster` is None if only the URL is known.
         """
@@ -48,7 +48,7 @@ class Restore:
             return
         previous = None if running else self.backup.record.previous.get(name)
         blueprint = self._read_blueprint(version)
-        if api.dialect.has(Bug.DROPS_ROUTES):  # The JAR has the size of the former cluster as its counts.
+        if api.dialect.has(Bug.DROPS_ROUTES):  # The JAR's instance counts are the size of the former cluster.
             blueprint = blueprint.with_slices(version.instances)
         slices = self.backup.slices_of(version)
         bug_checks.warn_before_restore(api, transaction.record, blueprint, slices, cluster)
@@ -57,7 +57,7 @@ class Restore:
         transaction.deploy(blueprint, slices, rollback_target, always_migrates=True)
 
     def _check_unchanged(self, api: ManagementApi, running: Version, version: Version) -> None:
-        """A transaction cannot replace a blueprint that has the id of its slice, because it could not undo that."""
+        """Fail unless the running version is the backup's. Replacing a blueprint with a slice's id has no undo."""
         [application] = observed.describe(api, Record(current={"": running}), 1)
         serves = all(each.active for each in application.slices)
         has_jars = all(
@@ -99,7 +99,7 @@ class Restore:
                 )
 
     def _upload_previous(self, api: ManagementApi, previous: Version, current: Version) -> Version | None:
-        """Store the JARs of a rollback target where they overwrite nothing, and return its new entries."""
+        """Store the JARs of a rollback target where they overwrite nothing, and return it with updated entries."""
         rules = UploadRules(api)
         uploaded = [entry.stored for entry in previous.slices.values() if entry.sha1 != UNKNOWN]
         if not all(rules.can_exchange(self.backup.jars.get(name, b"")) for name in uploaded):
@@ -112,7 +112,7 @@ class Restore:
             content = self.backup.jars.get(entry.stored)
             if entry.artifact == previous.id:
                 content = self._read_blueprint(previous).jar
-            # A JAR from a Maven repository can be too large for the cluster's.
+            # A JAR from a Maven repository can be too large for the cluster's repository.
             is_shared_remote = entry.sha1 == UNKNOWN and entry.artifact in current.slices
             if content and not is_shared_remote:
                 stored = repository.upload(api, content)
@@ -123,5 +123,5 @@ class Restore:
 
 
 def _list_repeatable(blueprint: Blueprint) -> list[str]:
-    """Aether runs such a migration whenever it differs from the last one that ran, even if it is older."""
+    """List the repeatable migrations. Aether runs one whenever it differs from the last run, even if it is older."""
     return [each.path for each in list_scripts(blueprint) if each.kind is ScriptKind.REPEATABLE]

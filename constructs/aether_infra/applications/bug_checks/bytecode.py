@@ -1,4 +1,4 @@
-"""Parse a Java class file, as far as it shows which classes and strings its code uses.
+"""Parse the parts of a Java class file that show which classes and strings its code uses.
 
 Source: https://docs.oracle.com/javase/specs/jvms/se25/html/jvms-4.html, and jvms-6.html for the instructions.
 """
@@ -43,7 +43,7 @@ OPERAND_BYTES: Final = {
     0xC5: 3,
     **dict.fromkeys((0xB9, 0xBA, 0xC8, 0xC9), 4),
 }
-"""The size of the operands of each instruction that has some of a fixed size."""
+"""The size in bytes of the operands, for each instruction whose operands have a fixed size."""
 STATIC: Final = 0x0008
 CONSTRUCTOR: Final = "<init>"
 LINKAGE_ERRORS: Final = frozenset({"java/lang/NoClassDefFoundError", "java/lang/LinkageError"})
@@ -101,11 +101,11 @@ class ConstantPool:
         return self._constants.get(index, (0, b""))[0]
 
     def follow(self, index: int, offset: int = 0) -> int:
-        """The index that a constant has at an offset."""
+        """Return the index of another constant, which the constant at `index` stores at a byte offset."""
         return int.from_bytes(self._constants.get(index, (0, b""))[1][offset : offset + 2])
 
     def text(self, index: int) -> str:
-        """A `UTF8` constant. Java encodes zero in two bytes, and each half of a surrogate pair by itself."""
+        """Decode a `UTF8` constant. Java encodes NUL in two bytes, and each half of a surrogate pair separately."""
         kind, content = self._constants.get(index, (0, b""))
         if kind != UTF8:
             raise DamagedClassError(f"constant {index} is not a string")
@@ -161,7 +161,7 @@ class _Member:
 class _CodeReader:
     """Lists the constants that the methods of one class use.
 
-    The constant pool alone is no evidence: javac also lists the classes from which it has only copied a constant.
+    The constant pool alone does not prove a use: javac also lists each class from which it has only inlined a constant.
     """
 
     def __init__(self, pool: ConstantPool, bootstrap_methods: bytes) -> None:
@@ -187,7 +187,7 @@ class _CodeReader:
         return [*uses, *(Reference(error) for _, error in caught)]
 
     def _resolve(self, index: int) -> Iterator[Reference | str]:
-        """A lambda, a method reference or a pattern switch uses the arguments of its bootstrap method."""
+        """Yield what a constant refers to. For a lambda or a pattern switch, those are its bootstrap arguments."""
         pool = self._pool
         is_dynamic = pool.kind(index) in DYNAMIC
         for each in self._bootstrap_arguments.get(pool.follow(index), ()) if is_dynamic else [index]:
@@ -203,14 +203,14 @@ class _CodeReader:
 
 
 def _read_code(stream: io.BytesIO) -> tuple[bytes, list[list[int]]]:
-    """The instructions and the exception handlers in a `Code` attribute. Its own attributes follow."""
+    """Read the instructions and exception handlers of a `Code` attribute, and stop before its nested attributes."""
     stream.seek(4)  # Skip the sizes of the stack and of the local variables.
     code = stream.read(_read_number(stream, 4))
     return code, _read_table(stream, columns=4)
 
 
 def _list_parameters(constructor: _Member, pool: ConstantPool) -> list[str]:
-    """Without `-parameters`, only the debugging information has the names. Maven adds that by default."""
+    """Return a constructor's parameter names. Without `-parameters`, only Maven's default debug data has them."""
     if content := constructor.attributes.get("MethodParameters"):
         rows = _read_table(io.BytesIO(content), columns=2, count_bytes=1)
         return [pool.text(name) for name, _ in rows if name]
@@ -235,7 +235,7 @@ def _list_pool_operands(code: bytes) -> Iterator[tuple[int, int]]:
 
 
 def _measure_operands(opcode: int, stream: io.BytesIO) -> int:
-    """The size of an instruction's remaining operands. It reads those that the size depends on."""
+    """Return the size of an instruction's remaining operands, after reading the operands that determine it."""
     if opcode == WIDE:
         return 4 if _read_number(stream, 1) == IINC else 2
     if opcode not in {TABLE_SWITCH, LOOKUP_SWITCH}:
@@ -248,7 +248,7 @@ def _measure_operands(opcode: int, stream: io.BytesIO) -> int:
 
 
 def _element_type(name: str) -> str:
-    """A class itself, or that of an array's elements."""
+    """Return the element class of an array type, or any other class name unchanged."""
     return "".join(TYPE_NAME.findall(name)) if name.startswith("[") else name
 
 

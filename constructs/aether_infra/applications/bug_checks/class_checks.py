@@ -18,7 +18,7 @@ from aether_infra.errors import Problem
 def find_class_defects(
     jar: Slice, missing: Sequence[MissingClass], providers: Mapping[str, bytes | None]
 ) -> Iterator[Defect]:
-    """`providers` are the other JARs in which a node looks for the slice's classes; None if one is unknown."""
+    """Yield a defect for each missing class. `providers` are the other JARs that a node searches (None: unknown)."""
     provided = {name for content in providers.values() if content for name in list_classes(content)}
     unseen = [name for name, content in providers.items() if not content]
     own_roots = {find_root(jar.package), _find_owner(jar.artifact)}
@@ -49,7 +49,7 @@ def _find_owner(artifact: str) -> str:
 
 
 def _select_outermost(missing: list[MissingClass]) -> list[MissingClass]:
-    """Nested classes move with the class around them, so one of each source file is enough."""
+    """Keep one missing class for each source file, because nested classes move with their outer class."""
     by_file: dict[str, MissingClass] = {}
     for each in sorted(missing, key=lambda each: not each.is_needed):
         by_file.setdefault(each.name.partition("$")[0], each)

@@ -37,13 +37,13 @@ class GeneratedHandler:
     query: Sequence[str] = ()
     """The names of the query parameters."""
     constructor: Reference | None = None
-    """What creates the request from the parameters."""
+    """The constructor that creates the request from the parameters."""
 
 
 def find_serialized_types(jar: Slice) -> tuple[str, ...]:
     """The types of a slice's requests, responses and events, including those of the slices that it calls.
 
-    A local record of its factory registers them, such as `HelloFactory$1helloSlice`.
+    A local record in the slice's factory, such as `HelloFactory$1helloSlice`, registers these types.
     """
     adapter = re.compile(rf"({re.escape(jar.factory.replace('.', '/'))}\$\d+\w+Slice)\.class")
     try:
@@ -55,7 +55,7 @@ def find_serialized_types(jar: Slice) -> tuple[str, ...]:
 
 
 def list_serialized_types(class_file: bytes) -> list[str]:
-    """The names that a class passes to `SliceCodec.deterministicTag`. A damaged class has none, and cannot load."""
+    """The type names that a class passes to `SliceCodec.deterministicTag`; empty if the class is damaged."""
     stream = io.BytesIO(class_file)
     try:
         pool = ConstantPool(stream)

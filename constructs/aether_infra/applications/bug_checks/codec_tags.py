@@ -29,7 +29,7 @@ def read_node_types() -> dict[int, str]:
 
 
 def find_collisions(type_names: Iterable[str]) -> Iterator[tuple[str, str]]:
-    """Yield each type of one slice whose tag is taken, and the type that has it. Slices do not share their tags."""
+    """Yield each type of a slice whose tag is taken, with the type that owns the tag. Each slice has its own tags."""
     owners = read_node_types()
     for name in type_names:
         owner = owners.setdefault(compute_tag(name), name)

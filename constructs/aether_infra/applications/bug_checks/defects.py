@@ -15,13 +15,13 @@ class Defect:
 
     problem: Problem
     identity: Hashable = None
-    """Is equal for the same defect in two versions of an application."""
+    """A value that is equal for the same defect in two versions of an application."""
     is_blocking: bool = False
     """Whether it rejects the release. A check sets this only if the result is certainly wrong."""
 
 
 def excuse_known(defects: Iterable[Defect], find_running: Callable[[], Iterable[Defect]]) -> Iterator[Defect]:
-    """A defect that the running version has too blocks no release. That version is only read if it matters."""
+    """Downgrade each defect that the running version also has. That version is read only if a defect blocks."""
     found = list(defects)
     known = {each.identity for each in find_running()} if any(each.is_blocking for each in found) else set()
     for each in found:

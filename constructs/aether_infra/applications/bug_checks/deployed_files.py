@@ -22,11 +22,11 @@ DOWNLOAD_SHARE: Final = 0.25
 
 
 class DeployedFiles:
-    """Reads each JAR once, and only on demand. None stands for one that is gone, overwritten or unreachable.
+    """Downloads each JAR once, on demand. None stands for a JAR that is missing, overwritten or unreachable.
 
     Attributes:
         record: the desired applications.
-        failures: by artifact, why a download has failed although the JAR may exist.
+        failures: the error of each failed download whose JAR may still exist, by artifact.
     """
 
     def __init__(self, api: ManagementApi, record: Record) -> None:

@@ -1,6 +1,6 @@
-"""Whether every node gets the tables `[endpoints.*]` of a blueprint's `resources.toml`. A worker does not.
+"""Check whether a blueprint's `resources.toml` has tables `[endpoints.*]`, which workers do not get.
 
-A core node copies them over the settings of its `aether.toml`, so a slice reads the same keys from either place.
+A core node merges these tables into the settings of its `aether.toml`, so a slice can read them from either file.
 Source: DynamicConfigManager.java and AetherNode.java in https://github.com/pragmaticalabs/pragmatica (1.0.0-alpha).
 """
 
@@ -27,7 +27,7 @@ REMEDY: Final = "move these tables to aether.toml, deploy the cluster, and build
 def check_endpoint_tables(
     api: ManagementApi, cluster: DeployedCluster | None, blueprint: Blueprint
 ) -> Iterator[Problem]:
-    """Yield a problem if the cluster can have workers. Only warn if that is unknown, as `cluster` is with `--url`."""
+    """Yield a problem if the cluster can have workers. With `--url`, `cluster` is None, so this may only warn."""
     names = _list_endpoints(blueprint)
     if not names or api.dialect != ALPHA:
         return

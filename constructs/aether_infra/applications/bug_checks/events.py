@@ -1,7 +1,7 @@
 """Whether a cluster can start the publishers and subscribers of an application.
 
 Aether rejects a blueprint in which a publisher has no subscriber (PubSubValidator.java, 1.0.0-alpha). Each stage is a
-blueprint of its own. The repairs lift that rule.
+blueprint of its own. The repairs remove that rule.
 """
 
 from __future__ import annotations
@@ -41,9 +41,9 @@ def _check_subscribers(slices: Sequence[Slice]) -> Iterator[Problem]:
 def _check_stages(
     api: ManagementApi, slices: Sequence[Slice], stages: Mapping[str, int], *, is_first: bool
 ) -> Iterator[Problem]:
-    """Yield a problem for each publisher that must start before all its subscribers, unless every node allows that.
+    """Yield a problem for each publisher that must start before all its subscribers, unless every node has the repairs.
 
-    A first deployment stops nothing, so it only warns about nodes without a report, such as those of a new cluster.
+    A first deployment stops nothing, so there it only warns if the nodes have not reported yet, as in a new cluster.
     """
     early = [
         (publisher, subscribers)

@@ -1,7 +1,7 @@
 """Find the migration scripts that would run twice, never, or fail the release.
 
-The primary key of the history is a script's kind and number. No API shows the history, so the scripts of the deployed
-versions stand for it. They cannot show what a failed release has recorded, so no advice to renumber is unconditional.
+The primary key of the migration history is a script's kind and number. No API shows the history, so it is inferred from
+the deployed versions. They omit what a failed release has recorded, so any advice to renumber has a condition.
 
 Source: AetherSchemaManager.java and SchemaHistoryRepository.java in https://github.com/pragmaticalabs/pragmatica
 (1.0.0-alpha).
@@ -28,15 +28,15 @@ MAKE_VERSIONED: Final = "put its changes into a new V script"
 def infer_history(
     running: Sequence[Script], previous: Sequence[Script], others: Iterable[Sequence[Script]]
 ) -> list[Script]:
-    """The scripts that the databases have recorded. `others` are those of the other applications."""
+    """Infer the scripts that the databases have recorded. `others` has the scripts of each other application."""
     contents = {each.row: each.content for each in running}
-    # After a rollback, the previous version is the newer one. If the two disagree, the database was replaced.
+    # After a rollback, the previous version has the newer scripts. If a script differs, the database was replaced.
     is_same_database = all(contents.get(each.row, each.content) == each.content for each in previous)
     return [*(previous if is_same_database else ()), *chain.from_iterable(others), *running]
 
 
 def find_migration_defects(scripts: Sequence[Script], deployed: Sequence[Script]) -> Iterator[Defect]:
-    """Check the scripts of a version. Of the `deployed` scripts with one row in the history, the last one counts."""
+    """Check the scripts of a version. If several `deployed` scripts have the same history row, the last one counts."""
     history = {each.row: each for each in deployed}
     by_row = defaultdict(list)
     for script in scripts:
@@ -58,7 +58,7 @@ def find_migration_defects(scripts: Sequence[Script], deployed: Sequence[Script]
 
 
 def find_new_script_defects(scripts: Sequence[Script], accepted: Iterable[Script]) -> Iterator[Defect]:
-    """Check the text of the scripts that will run. The `accepted` ones have run, and can no longer be edited."""
+    """Check the text of the scripts that will run. The `accepted` scripts have run, so nobody can edit them."""
     known = {(each.row, each.content) for each in accepted}
     for script in scripts:
         if script.kind in KINDS_THAT_RUN and (script.row, script.content) not in known:
@@ -87,7 +87,7 @@ def _check_other_kind(script: Script, *, is_new: bool) -> Iterator[Defect]:
 
 
 def _check_rivals(script: Script, rivals: Sequence[Script]) -> Iterator[Defect]:
-    """Report each script after the first that needs the same row."""
+    """Reject a script if an earlier script of its version needs the same row in the history."""
     first = rivals[0]
     if script is first:
         return
@@ -119,7 +119,7 @@ def _advise_on_difference(script: Script, recorded: Script) -> str:
 
 
 def _check_number(script: Script, history: Sequence[Script], removed: Sequence[Script]) -> Iterator[Defect]:
-    """Check a script whose number is not in the history. `removed` are those of the history that the version lacks."""
+    """Check a script whose number is not in the history. `removed` are the recorded scripts that the version lacks."""
     former = [each for each in removed if _are_in_one_sequence(script, each)]
     same = [each for each in former if _read_words(each) == _read_words(script)]
     similar = [each for each in former if each.description == script.description]

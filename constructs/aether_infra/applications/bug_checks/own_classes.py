@@ -52,9 +52,9 @@ NODE_PACKAGES: Final = (
     # The dependencies of Aether's optional modules, which a team's own image can add
     *("io.r2dbc.", "jakarta.", "org.jooq.", "org.reactivestreams.", "reactor."),
 )
-"""Where a node can have classes of its own. A slice can use them without declaring a library."""
+"""The packages that a node can provide. A slice can use their classes without declaring a library."""
 LOCAL_CLASS: Final = re.compile(r"\$\d")
-"""Marks an anonymous or local class. It exists only to be called, often by a library."""
+"""Matches an anonymous or local class. All its methods count as called, because often only a library calls them."""
 INITIALIZER: Final = "<clinit>:()V"
 
 
@@ -66,7 +66,7 @@ class MissingClass:
     user: str
     """A class that uses it."""
     is_needed: bool
-    """Whether the slice's entry points lead to that use. Otherwise only reflection or a library might."""
+    """Whether the slice's entry points reach that use. Otherwise only reflection or a library might reach it."""
 
 
 def list_classes(jar: bytes) -> set[str]:
@@ -101,7 +101,7 @@ def find_missing_classes(jar: Slice) -> list[MissingClass]:
 
 
 def _may_be_on_node(jar: Slice, name: str) -> bool:
-    """Aether's own examples are below one of the node's packages."""
+    """Whether the node may provide a class. Aether's examples are below a node package, so exclude the slice's own."""
     return name.startswith(NODE_PACKAGES) and not name.startswith(f"{jar.package}.")
 
 
@@ -117,7 +117,7 @@ def _is_own(jar: Slice, name: str) -> bool:
 
 
 def _read_classes(jar: Slice, names: Collection[str]) -> dict[str, ClassFile]:
-    """Leave out a class that cannot be read, because it proves nothing."""
+    """Parse the named classes of a JAR. A damaged class is skipped, because it proves nothing."""
     classes = {}
     with suppress(*ZIP_ERRORS), zipfile.ZipFile(io.BytesIO(jar.content)) as file:
         for path in sorted(name.replace(".", "/") for name in names):
@@ -130,7 +130,7 @@ class _UsageSearch:
     """Follows the calls from a slice's entry points, because the JVM loads a class only when code that runs uses it.
 
     Attributes:
-        needed: the classes that this code uses, each with its first user.
+        needed: the classes that reachable code uses, each with the first class that uses it.
     """
 
     def __init__(self, classes: Mapping[str, ClassFile]) -> None:

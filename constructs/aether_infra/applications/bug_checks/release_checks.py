@@ -1,6 +1,6 @@
-"""Check a release for what Aether would get wrong in silence. Each check is a pure function in a module of its own.
+"""Check a release for what Aether would silently get wrong. Each check is a pure function in a module of its own.
 
-A defect rejects a release only if the result is certainly wrong, and the running version does not have it too.
+A defect rejects a release only if the result is certainly wrong, and the running version does not have that defect.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ def warn_before_restore(
     slices: Iterable[Slice],
     cluster: DeployedCluster | None,
 ) -> None:
-    """Name the tables that workers lack, and the routes and scripts that may go wrong. Nothing blocks a recovery."""
+    """Warn of tables that workers lack, and of routes and scripts that may go wrong. No defect blocks a restore."""
     _warn_of_endpoint_tables(api, cluster, blueprint)
     _warn_of_parameters(api, slices)
     for defect in _check_migrations(api, DeployedFiles(api, record), blueprint):
@@ -71,7 +71,7 @@ def warn_before_restore(
 def warn_before_rollback(
     api: ManagementApi, record: Record, name: str, cluster: DeployedCluster | None
 ) -> None:
-    """The same for a rollback. It runs no script itself, but the nodes do when they restore the application."""
+    """Warn like `warn_before_restore`. A rollback runs no script, but the nodes do after a restart of all nodes."""
     if name not in record.previous:
         return
     deployed = DeployedFiles(api, record)
@@ -153,7 +153,7 @@ def _check_migrations(api: ManagementApi, deployed: DeployedFiles, blueprint: Bl
 
 
 def _check_omitted_migrations(deployed: DeployedFiles, blueprint: Blueprint) -> Iterator[Defect]:
-    """`read_files` rejects a TOML file beside its blueprint JAR. Otherwise only the running version can tell."""
+    """Warn if a TOML blueprint replaces a version with migrations. `read_files` sees only a JAR beside the file."""
     version = deployed.record.current.get(base_of(blueprint.id))
     if (
         version

@@ -33,10 +33,10 @@ BLUEPRINT_TABLES: Final = "endpoints."
 def check_resources(
     dialect: Dialect, slices: Sequence[Slice], list_used: Callable[[], Collection[str]] | None
 ) -> Iterator[Problem]:
-    """Yield a problem for each resource that upstream's node lacks, if trying it would stop the old version.
+    """Yield a problem for each resource that upstream's node lacks, because trying it would stop the old version.
 
-    A team's own image can add resources, but no API lists them. So a first deployment tries, and an update can keep
-    those that the old version has. `list_used` returns their types, and is None in a first deployment.
+    A team's own image can add resources, but no API lists them. A first deployment therefore only warns, and an update
+    may use the types that the old version uses. `list_used` returns those types, and is None in a first deployment.
     """
     unavailable = [each for jar in slices for each in _find_unavailable(dialect, jar).items()]
     in_use = list_used() if list_used and unavailable else ()

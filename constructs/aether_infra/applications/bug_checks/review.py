@@ -22,7 +22,7 @@ from aether_infra.remote.management_api import ManagementApi
 class ReleaseReview:
     """Reviews a new version before it starts, and describes its routes afterwards.
 
-    Creating it reads the node's settings. `cluster` is None if only the URL is known.
+    The constructor reads the node's settings. `cluster` is None if only the URL is known.
     """
 
     def __init__(
@@ -60,7 +60,7 @@ class ReleaseReview:
         )
 
     def describe_routes(self, served: Sequence[Route]) -> list[ListedRoute]:
-        """Find out who can call each route of the checked version, and report what that list cannot show."""
+        """Find out who can call each route of the checked version, and print notes on what the result cannot show."""
         routes = list(list_routes(served, self._routes, self._rules))
         if self._rules:
             report_access(routes, self._rules)

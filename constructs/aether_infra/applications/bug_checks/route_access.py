@@ -1,4 +1,4 @@
-"""Who can call a route: the result of its policy, and of the security mode and the public routes of a running node.
+"""Work out who can call a route, from the route's policy and a running node's security mode and public routes.
 
 Source: AppHttpServer.java, SecurityValidator.java and ConfigLoader.java in https://github.com/pragmaticalabs/pragmatica
 (1.0.0-alpha).
@@ -22,7 +22,7 @@ from aether_infra.remote.management_api import ManagementApi
 MODE_KEY: Final = "app-http.security_mode"
 JWKS_KEY: Final = "app-http.jwks_url"
 LIST_KEY: Final = VARIABLE.removeprefix("AETHER_").lower().replace("_", ".")
-"""A node lists its variables among its settings (EnvironmentConfigSource.java)."""
+"""A node lists its environment variables among its settings (EnvironmentConfigSource.java)."""
 
 
 class Callers(StrEnum):
@@ -107,7 +107,7 @@ def read_access_rules(api: ManagementApi) -> AccessRules:
 
 
 def _check_not_overridden(keys: Collection[str]) -> None:
-    """The HTTP server ignores the dynamic configuration, but the list of settings shows that instead."""
+    """Fail if the dynamic configuration overrides a key. The node lists that value, but its HTTP server ignores it."""
     if hidden := [key for key in (MODE_KEY, JWKS_KEY, LIST_KEY) if key in keys]:
         raise CommandError(f"the dynamic configuration hides the node's own value of {', '.join(hidden)}")
 

@@ -20,7 +20,7 @@ class ListedRoute:
 
     route: Route
     declared: DeclaredRoute | None
-    """None if only the nodes have its JAR."""
+    """The declaration in its JAR; None if only the nodes have that JAR."""
     access: Access
 
     def to_json(self) -> dict[str, Any]:
@@ -36,7 +36,7 @@ class ListedRoute:
 def list_routes(
     routes: Sequence[Route], declared: Sequence[DeclaredRoute], rules: AccessRules | None
 ) -> Iterator[ListedRoute]:
-    """Add to the served routes what their JARs declare, and what follows from that."""
+    """Yield each served route with its declaration in a JAR, and with the callers that follow from that."""
     remaining = list(declared)
     for route in routes:
         found = next((each for each in remaining if (each.method, each.template) == route), None)
@@ -61,7 +61,7 @@ def format_routes(routes: Sequence[ListedRoute]) -> Iterator[str]:
 
 
 def report_access(routes: Sequence[ListedRoute], rules: AccessRules) -> None:
-    """Say what the list of routes does not show."""
+    """Print notes and warnings on the access rules that the list of routes does not show."""
     closed = [each for each in routes if each.access.callers is Callers.AUTHENTICATED]
     if _need_same_credential(routes):
         report(f"note: every route needs {rules.credential}, even one that is declared `public`")

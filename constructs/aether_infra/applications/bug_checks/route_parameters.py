@@ -26,7 +26,7 @@ PATH_PARAMETER: Final = re.compile(r"\{\s*([^:}\s]+)")
 
 
 def find_discarded_parameters(jar: Slice) -> Iterator[Defect]:
-    """The routes that have both a body and path or query parameters."""
+    """Yield a defect for each route that has both a body and path or query parameters, which Aether discards."""
     for route, names, _ in _list_routes(jar):
         if names and route.method in BODY_METHODS:
             problem = Problem(
@@ -40,7 +40,7 @@ def find_discarded_parameters(jar: Slice) -> Iterator[Defect]:
 
 
 def find_misplaced_parameters(jar: Slice) -> Iterator[Defect]:
-    """The routes with a parameter whose name the request has at another position."""
+    """Yield a defect for each route with a parameter whose name matches a request field at another position."""
     for route, names, handler in _list_routes(jar):
         if route.method in BODY_METHODS or not handler.constructor:
             continue
@@ -83,5 +83,5 @@ def _compare(
 
 
 def _normalize(name: str) -> str:
-    """`team_id` and `teamId` are one name."""
+    """Make `team_id` and `teamId` compare as equal."""
     return name.replace("_", "").lower()

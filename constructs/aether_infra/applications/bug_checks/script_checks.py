@@ -1,6 +1,6 @@
-"""Find what keeps a migration script from running in one transaction with its record.
+"""Find the statements that keep a migration script from running in one transaction with its history row.
 
-It splits a script as the nodes do (`bundle/java/migrations/Statements.java`), by PostgreSQL's rules.
+This module splits a script as the nodes do (`bundle/java/migrations/Statements.java`), by PostgreSQL's rules.
 """
 
 # ruff: noqa: S105 - tokens of SQL
@@ -24,10 +24,10 @@ TOKEN: Final = re.compile(
 )
 COMMENT_MARK: Final = re.compile(r"/\*|\*/")
 FUNCTION_BODY: Final = {("begin", "atomic"): True, ("atomic", "end"): False, (";", "end"): False}
-"""The pairs of tokens that open and close a body with statements. The END of a CASE follows neither."""
+"""Whether a pair of tokens opens (True) or closes a function body. The END of a CASE matches none of these pairs."""
 END_OF_DATA: Final = re.compile(r"(?m)^\\\.\r?$|\Z")
 
-# These match the outline of a statement.
+# The following patterns match `Statement.outline`.
 COMMIT: Final = re.compile(r"(commit|end)( work| transaction)?( and( no)? chain)?$")
 ENDS_TRANSACTION: Final = re.compile(
     r"(commit|end|abort|rollback)\b(?!( work| transaction)? to )|prepare transaction(?= _$)"
@@ -38,7 +38,7 @@ REJECTS_TRANSACTION: Final = re.compile(
     r"|alter table (?=.* detach partition .* concurrently$)|vacuum\b|alter system\b|discard all\b"
     r"|(create|drop) (database|tablespace)\b"
 )
-"""The common statements of which PostgreSQL's manual says that they cannot run inside a transaction block."""
+"""Matches the common statements that, according to PostgreSQL's manual, cannot run inside a transaction block."""
 
 
 class Statement(NamedTuple):
@@ -121,7 +121,7 @@ def split_statements(text: str) -> Iterator[Statement]:
 
 
 def _skip_comment(text: str, position: int) -> int:
-    """Comments nest."""
+    """Return the position after the end of a block comment, which can contain nested comments."""
     depth = 1
     for mark in COMMENT_MARK.finditer(text, position):
         depth += 1 if mark[0] == "/*" else -1

@@ -1,4 +1,4 @@
-"""Find the slices that cannot load, or that would stop all writes. Unlike a defect, no option accepts these."""
+"""Find the slices that cannot load, or that would stop all writes. `--allow-defects` does not override these checks."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def check_unseen_slice(dialect: Dialect, settings: Mapping[str, str], artifact: 
         return
     for key in sorted(settings):
         table, _, name = key.rpartition(".")
-        if name == "execution_mode":  # Aether ignores a schedule without it
+        if name == "execution_mode":  # Aether ignores a schedule without this key
             message = f"may have a scheduled task, which stops all writes in Aether {dialect.name}"
             yield Problem(
                 artifact, message, f"add its JAR to the command, or remove [{table}] from aether.toml"

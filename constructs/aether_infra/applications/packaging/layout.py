@@ -1,8 +1,8 @@
 """Lay out the JAR of a slice so that a release stores and sends little more than what has changed.
 
 Aether cuts a JAR into chunks of a fixed size, and keeps equal chunks only once (ArtifactStore.java, 1.0.0-alpha). But
-one changed file shifts all later ones, and each has the time of the build. A repacked JAR has no times, and each of
-these parts begins a new chunk:
+one changed file shifts all later files, and every file has the build's timestamp. A repacked JAR has fixed timestamps,
+and each of these parts begins a new chunk:
 
     the libraries' files by name, in groups | the slice's own files | the directory, in the same order
 
@@ -29,14 +29,14 @@ CHUNK_BYTES: Final = 64 * 1024
 GROUP_BYTES: Final = 8 * CHUNK_BYTES
 """The mean size of a group. A gap has half a chunk on average, so the gaps add about 6 %."""
 MAX_FILES: Final = 0xFFFE
-"""More would need the ZIP64 format."""
+"""More files would need the ZIP64 format."""
 ZIP_VERSION: Final = 20
 UTF8_FLAG: Final = 0x800
 FIXED_DATE: Final = 2 << 5 | 1
 """1 February 1980, which is valid in every time zone."""
 
 DESCRIPTION: Final = Struct("<3H2xH3LH2x")
-"""The part of both headers: version, flags, method, date, CRC, both sizes and the length of the name."""
+"""The fields that both headers share: version, flags, method, date, CRC, both sizes and the length of the name."""
 LOCAL_LENGTHS: Final = Struct("<26x2H")
 """The lengths of the name and of the extra field in the header that precedes a file's data."""
 DIRECTORY_HEADER: Final = Struct("<4sH26s10xL")
@@ -70,7 +70,7 @@ def repack(jar: bytes, max_bytes: float = inf) -> bytes:
 
 
 def size_without_gaps(jar: bytes) -> int:
-    """The size of a JAR's files and headers. It is at most that of the JAR from which this one was repacked."""
+    """The size of a JAR's files and headers. For a repacked JAR, this is at most the size of the original."""
     headers = LOCAL_LENGTHS.size + DIRECTORY_HEADER.size
     try:
         return sum(headers + 2 * len(file.name) + len(file.compressed) for file in _read_files(jar))
@@ -96,7 +96,7 @@ def _read_files(jar: bytes) -> Iterator[_File]:
 
 
 def _find_own_directories(archive: zipfile.ZipFile) -> tuple[str, str]:
-    """Where a release probably has its changes, such as `com/example/`. A wrong guess only costs some chunks."""
+    """Guess the directories that change in a release, such as `com/example/`. A wrong guess only costs some chunks."""
     factory = parse_manifest(archive.read(MANIFEST).decode("utf-8", "replace"))["Slice-Class"]
     package = factory.split(".")[:-1]
     # Slices that call each other are usually in sibling packages.
@@ -113,7 +113,7 @@ def _read_compressed(jar: bytes, entry: zipfile.ZipInfo) -> memoryview:
 
 
 def _split(files: Sequence[_File]) -> list[list[_File]]:
-    """Whether a file ends a group depends on no other file, so a changed library leaves the other groups intact."""
+    """Split files into groups. Each boundary depends on one file, so a changed library leaves other groups intact."""
     groups: list[list[_File]] = [[]]
     for file in files:
         groups[-1].append(file)

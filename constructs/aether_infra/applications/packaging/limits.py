@@ -1,4 +1,4 @@
-"""What a release of Aether cannot run."""
+"""Find what a given version of Aether cannot run."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def _warn_of_missing_schedules(settings: Mapping[str, str], jar: Slice) -> None:
 
 
 def _check_envelope(dialect: Dialect, jar: Slice) -> Iterator[Problem]:
-    if jar.envelope is None:  # nodes load a JAR without a number
+    if jar.envelope is None:  # nodes load a JAR that has no envelope version
         return
     reason = f"for Aether {dialect.name}: it has envelope version {jar.envelope}"
     if dialect.max_envelope and jar.envelope > dialect.max_envelope:

@@ -19,7 +19,7 @@ POLL_SECONDS: Final = 1
 
 
 def wait_for_new_nodes(api: ManagementApi, jars: Iterable[bytes], timeout_seconds: float) -> None:
-    """Call it without the lock, because workers write no report while it is held. The transaction checks again."""
+    """Wait for the reports. Call this without the lock, which keeps workers from reporting. `build` checks again."""
     largest = max(jars, key=len, default=b"")
     api = api.within(min(REPORT_SECONDS, timeout_seconds / 2))
     with suppress(ApiError):

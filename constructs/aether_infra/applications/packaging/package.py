@@ -56,11 +56,11 @@ class Package:
     size: int = 0
     """The bytes of its slices' JARs, as far as they are known."""
     slices: Mapping[str, Slice | None] = field(factory=dict)
-    """Those of a version that is about to start, without suffixes. None means that only the nodes have the JAR."""
+    """The slices of a version that is about to start, without suffixes. None means that only the nodes have the JAR."""
 
     @property
     def load_seconds(self) -> int:
-        """What to add to each wait in which a node reads the JARs."""
+        """The extra seconds for each wait in which a node reads the JARs."""
         return LOAD_SECONDS_PER_MIB * self.size // 2**20
 
 
@@ -69,7 +69,7 @@ class _Start:
     """How the slices of a version start."""
 
     stages: Mapping[str, int]
-    """By artifact, in the order of the record."""
+    """The stage of each slice by artifact, in the order of the record."""
     problems: Sequence[Problem] = ()
 
 
@@ -238,7 +238,7 @@ def blueprint_of(version: Version, jar: bytes | None) -> Blueprint:
 
 
 def _lacks_blueprint(jar: bytes) -> bool:
-    """Another tool can store the project's plain JAR at the id of a blueprint that it has deployed as TOML."""
+    """Whether a JAR has no blueprint. A tool that deploys TOML can store the project's plain JAR under its id."""
     with suppress(*ZIP_ERRORS), zipfile.ZipFile(io.BytesIO(jar)) as file:
         return BLUEPRINT not in file.namelist()
     return False
@@ -284,7 +284,7 @@ def _remove_builds(loaded: Package) -> Package:
 
 
 def put_back(api: ManagementApi, old: Package, new: Package) -> None:
-    """Upload the JARs that a new version has overwritten. Raises a CommandError if only the nodes have one."""
+    """Upload the old JARs that a new version has overwritten. Raises a CommandError if only the nodes have one."""
     for artifact, entry in old.version.slices.items():
         if artifact in new.jars and entry.sha1 != checksum(new.jars[artifact]):
             if artifact in old.jars:

@@ -1,4 +1,4 @@
-"""Find the JAR that the nodes would load for each slice: a given one, the cluster's, or a Maven repository's."""
+"""Find the JAR that the nodes would load for each slice: the user's file, the cluster's copy, or one from Maven."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ class Resolver:
     """Resolves slices, and collects the reasons why the nodes could not run them.
 
     Attributes:
-        rules: which JARs the cluster can take.
+        rules: the rules that decide which JARs the cluster can take.
         remotes: the Maven repositories in the nodes' settings.
-        problems: what `check` raises.
+        problems: the problems that `check` raises.
         uploads: the JARs that the cluster's repository needs, by artifact.
-        checksums: of the JARs that are or will be in the cluster's repository, which the nodes save.
+        checksums: the checksums of the JARs that are or will be in the cluster's repository, which the nodes save.
     """
 
     def __init__(self, api: ManagementApi, recorded: Iterable[str] = ()) -> None:
@@ -45,7 +45,7 @@ class Resolver:
         self.checksums: dict[str, str] = {}
 
     def resolve(self, artifact: str, given: Slice | None, *, may_exist: bool) -> Slice | None:
-        """Return a slice, or None if only the nodes can download it. Raises a CommandError if they cannot either."""
+        """Return a slice, or None if only the nodes can download it. Raises a CommandError if nobody can."""
         takes_uploads = maven.BUILTIN in self._searched
         jar = self._from_cluster(artifact, given, may_exist=may_exist) if takes_uploads else None
         jar = jar or self._from_maven(artifact, given)
@@ -56,7 +56,7 @@ class Resolver:
         return jar
 
     def as_stored(self, jar: Slice | None) -> Slice | None:
-        """A slice that `resolve` has returned, with the bytes that have its checksum."""
+        """Return a slice from `resolve` with the bytes that the cluster stores, which match its recorded checksum."""
         return evolve(jar, content=self._stored.get(jar.artifact, jar.content)) if jar else None
 
     def check(self) -> None:

@@ -30,16 +30,16 @@ MAX_STORED_BYTES: Final = 40 * MIB
 """The limit for a JAR together with its gaps."""
 BASE_HEAP_MIB: Final = 128
 HEAP_COPIES: Final = 6
-"""How often a heap must be able to hold a JAR: two stored versions, and `WORKING_COPIES`."""
+"""The number of copies of a JAR that a heap must be able to hold: two stored versions, and `WORKING_COPIES`."""
 WORKING_COPIES: Final = 4
-"""How often a node holds a JAR while it stores and loads it. It needs as much again for the largest JAR, which other
-nodes download at the same time, or one copy for each core node to which it sends the upload (ArtifactStore.java)."""
+"""The copies of a JAR that a node holds while it stores and loads it. The largest JAR needs as many again for the
+downloads of other nodes, or one for each core node that gets the upload, whichever is more (ArtifactStore.java)."""
 USABLE_HEAP_PERCENT: Final = 90
 """The garbage collector needs the rest."""
 
 
 class UploadRules:
-    """The rules of one cluster."""
+    """The limits of one cluster for uploaded JARs."""
 
     def __init__(self, api: ManagementApi) -> None:
         self._api = api
@@ -58,7 +58,7 @@ class UploadRules:
         return not self._needs_repairs(content) or self._jvms.have_repairs
 
     def list_missing_reports(self, content: bytes) -> list[str]:
-        """The nodes that have yet to report their heap, if a JAR needs that."""
+        """The nodes that have yet to report their heap size; empty if the JAR is too small to need the repairs."""
         if not self._needs_repairs(content):
             return []
         silent = {node for node, each in self._jvms.by_node.items() if not each.heap_mib}
@@ -73,7 +73,7 @@ class UploadRules:
         return layout.repack(jar.content, max_bytes)
 
     def may_have_other_layout(self, jar: Slice) -> bool:
-        """Whether the record may name the same files with another checksum, which an upload would invalidate."""
+        """Whether the record may have this JAR in another layout, whose checksum an upload would invalidate."""
         return self._may_repack(jar) and any(
             entry.stored == jar.artifact
             for version in self._state.record.versions
@@ -99,14 +99,14 @@ class UploadRules:
                 report(f"warning: {jar.name} {message}: {hint}")
 
     def check_heaps(self, application: str, slices: Sequence[Slice]) -> Iterator[Problem]:
-        """Yield the problem with keeping a new version of an application beside the other applications."""
+        """Yield a problem if the heaps cannot hold a new version of an application beside the other applications."""
         problems: list[Problem] = []
         if any(self._needs_repairs(jar.content) for jar in slices) and self._jvms.have_repairs:
             problems += self._check_heap_sizes(application, slices)
         yield from problems or self._check_free_heap(application, slices)
 
     def _check_free_heap(self, application: str, slices: Sequence[Slice]) -> Iterator[Problem]:
-        """Aether frees no upload, so earlier releases can have taken the room of this one."""
+        """Yield a problem if a node has too little free heap. Aether never frees the uploads of earlier releases."""
         if not (self._is_limited and slices and (self._state.used_heaps or self._state.workers)):
             return
         sizes = list(map(_size_as_given, slices))
@@ -138,7 +138,7 @@ class UploadRules:
             yield Problem(application, message, FREE_HEAP_HINT)
 
     def _is_recorded(self, content: bytes) -> bool:
-        """The nodes exchange such a JAR anyway, so a rollback needs no evidence from them."""
+        """Whether the record has this JAR. The nodes then already exchange it, so a rollback needs no reports."""
         checksums = {entry.sha1 for version in self._state.record.versions for entry in version.entries}
         return repository.checksum(content) in checksums
 
@@ -157,5 +157,5 @@ class UploadRules:
 
 
 def _size_as_given(jar: Slice) -> int:
-    """Limits apply to the user's file, so the gaps of a stored JAR do not count."""
+    """Return a JAR's size without the gaps that `layout.py` adds, because the limits apply to the user's file."""
     return len(jar.content) if jar.is_file else layout.size_without_gaps(jar.content)

@@ -84,7 +84,7 @@ class ExistingNetwork(Component):
         self._warn_of_public_subnets()
 
     def _warn_of_public_subnets(self) -> None:
-        """Warn of private subnets that assign public addresses. Route tables need another permission: see `doctor`."""
+        """Warn of subnets that assign public IPs. Route tables need another permission, so `doctor` reads those."""
         ids = [
             f'{each.get_string_attribute("map_public_ip_on_launch")} ? {each.id} : ""'
             for each in self.private_subnets
