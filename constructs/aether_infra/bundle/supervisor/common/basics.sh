@@ -48,7 +48,7 @@ is_quorum() { # number of core nodes, size of the cluster
 fails() { # command
     ! "$@"
 }
-set_flag() { # file, command that says whether it exists
+set_flag() { # file, command that succeeds if the file should exist
     flag=$1
     shift
     if "$@"; then true >"$flag"; elif [ -e "$flag" ]; then rm -f "$flag"; fi

@@ -100,7 +100,7 @@ function inspect_instances(application, slice) {
     if (!active[slice]) keep_lowest(starting, application, slice)
     if (active[slice] && active[slice] >= nodes) has_full_slice[application] = 1
     if (!(slice in is_listed)) keep_highest(ignored_stage, application, stage_of[slice])
-    else if (minimum[slice] != "-") inspect_counts(application, slice) # releases without a minimum scale on purpose
+    else if (minimum[slice] != "-") inspect_counts(application, slice) # without a minimum, Aether scales on purpose
 }
 function inspect_counts(application, slice) {
     if (minimum[slice] != wanted[slice] || target[slice] != wanted[slice]) has_drifted[application] = 1

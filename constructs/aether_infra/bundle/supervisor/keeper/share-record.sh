@@ -25,7 +25,7 @@ find_newest_record() { # record
 is_newest() { # record
     find_newest_record "$1" && ! is_newer "$newest" "$1"
 }
-is_unchanged() { # record; whether no deployment has started since it was read
+is_unchanged() { # record; returns 0 if no deployment has started since the record was read
     read_overrides && [ -z "$locks" ] && ! is_newer "$(override "$KEY_DESIRED")" "$1"
 }
 # Sets `record` to the cluster's record, after restoring that from disk if this node has saved a newer one.

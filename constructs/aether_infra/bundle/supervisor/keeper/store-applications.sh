@@ -9,7 +9,7 @@
 APPLICATIONS=/data/applications
 RECORD=$APPLICATIONS/desired
 DOWNLOAD=/tmp/download.jar
-UNLOCKED=/tmp/unlocked # is as old as the last round before a deployment
+UNLOCKED=/tmp/unlocked # its modification time is that of the last round before a deployment
 
 # While /data hangs, switches to an invalid path, so that every access fails at once, as on a broken disk.
 avoid_hung_disk() {
@@ -78,7 +78,7 @@ remove_parts() {
 # Nothing is replaced before every new file is complete, so a full disk keeps the previous generation intact.
 save_record() ( # record; returns as `fetch_jar` does
     remove_parts
-    trap remove_parts EXIT # they would take the last bytes of a full disk from the applications
+    trap remove_parts EXIT # leftover `.part` files would take disk space from the applications
     is_writable || return 2
     find_jar_sources
     record_rows "$1" | while read -r _ _ _ _ _ sha1 stored; do

@@ -40,7 +40,7 @@ record_start() {
 describe_exit() { # Java's exit status
     printf 'Java exited with status %s' "$1"
     if [ "$1" = 3 ] && [ -n "$API_REUSES_IDS" ]; then
-        echo ': its heap was full' # see ExitOnOutOfMemoryError. Later releases also use this status themselves
+        echo ': its heap was full' # see ExitOnOutOfMemoryError. Later versions of Aether also exit with 3
     elif [ "$1" = 137 ] && [ "$(count_oom_kills)" != "$oom_kills" ]; then
         echo ': the kernel killed it, because the container was out of memory'
     elif [ "$1" -gt 128 ]; then

@@ -38,5 +38,5 @@ stop_node() { # seconds between SIGTERM and SIGKILL
     kill -KILL "$java" 2>/dev/null
     wait "$java" 2>/dev/null
     status=$? java=''
-    overwrite_file /tmp/parts/relay.pid '' # it ends by itself, after Java's last lines
+    overwrite_file /tmp/parts/relay.pid '' # the relay exits by itself, after Java's last lines
 }

@@ -25,7 +25,7 @@ kill_tree() { # processes
         shift
     done 2>/dev/null
 }
-read_part() { # name; fails unless it is meant to run
+read_part() { # name; returns 1 unless the part is meant to run
     [ -s "/tmp/parts/$1.pid" ] && read -r part_pid part_function <"/tmp/parts/$1.pid" && [ -n "$part_pid" ]
 }
 stop_parts() { # names
@@ -39,16 +39,16 @@ stop_parts() { # names
 responds_itself() { # name
     case $1 in
     health-server) has_supervisor 127.0.0.1 && has_health_port=yes ;;
-    relay) kill -CONT "$part_pid" ;; # it only waits for its pipes, as its successor would
+    relay) kill -CONT "$part_pid" ;; # the relay only waits for its pipes, so a new relay would not help
     *) return 1 ;;
     esac
 }
-count_down() { # name; fails if its time is up
+count_down() { # name; returns 1 if the part's watchdog has expired
     read -r seconds_left <"/tmp/parts/$1.seconds"
     if [ "$seconds_left" -le $((PART_TIMEOUT / 2)) ] && responds_itself "$1"; then seconds_left=$((PART_TIMEOUT + unchecked_seconds)); fi
     [ "$seconds_left" -gt 0 ] && overwrite_file "/tmp/parts/$1.seconds" $((seconds_left - unchecked_seconds))
 }
-check_part() { # name; fails if it had to be replaced
+check_part() { # name; returns 1 if the part had to be replaced
     read_part "$1" || return 0
     if ! kill -0 "$part_pid" 2>/dev/null; then
         log "restarting the supervisor's $1: it has exited"

@@ -62,6 +62,6 @@ publish_metrics() {
     if printf '%s\n' "$own_metrics" "$node_metrics" 2>/dev/null >/tmp/metrics; then
         mv /tmp/metrics /tmp/health/metrics.txt
     else
-        echo "$own_metrics" >/tmp/health/metrics.txt # /tmp is full, but these fit into the room of the previous file
+        echo "$own_metrics" >/tmp/health/metrics.txt # /tmp is full, but our metrics fit into the old file's space
     fi
 }

@@ -24,7 +24,7 @@ function assess_slice(slice, active, target, state) {
         return
     }
     if (active < target || state != "NONE") is_incomplete = 1
-    if (!active && state != "LOST") return # it is starting everywhere
+    if (!active && state != "LOST") return # the slice is still starting on all nodes
     is_lacking[without_version(slice)] = 1
     if (state == "LOST") has_lost = 1
     if (state != "NONE" || target >= core) inactive = inactive " " slice

@@ -82,7 +82,7 @@ function decide_action() {
     if (state == "dead") return decide_dead()
     # Later versions of Aether never accept a node id again, so a restart would remove the node permanently.
     if (state == "unknown") return seconds >= timeout ? "fall-back" : ""
-    if (is("no-dns") && is("joined")) return # a new process would not find the others
+    if (is("no-dns") && is("joined")) return # without DNS, a new process would not find its peers
     if (state == "busy") return decide_busy()
     if (is("lost-quorum")) return "reform it has lost the quorum"
     if (is("stuck") && is_drained()) return decide_repair()

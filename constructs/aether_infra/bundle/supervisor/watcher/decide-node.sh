@@ -35,41 +35,41 @@ add_process_facts() {
     find_state_timeout
     fact seconds "$state_seconds"                        # in this state, and without progress: see `track-start.sh`
     fact timeout "$state_timeout"
-    fact_if starting [ "$uptime" -lt "$START_SECONDS" ]  # it need not respond yet
+    fact_if starting [ "$uptime" -lt "$START_SECONDS" ]  # the node need not respond yet
     fact_if starved is_starved                           # see `track-start.sh`
     fact joined "$has_joined"
     fact restarts "$restarts"                            # in a row, without joining
-    fact ready "$is_ready"                               # Aether's own opinion
+    fact ready "$is_ready"                               # Aether's own readiness check
     fact_if unmanaged [ -e /tmp/unmanaged ]
     fact_if overloaded [ -e /tmp/health/overloaded ]
     fact_if overloaded [ -e /tmp/health/shedding ]
     fact_if no-dns [ -e /tmp/health/dns ]
     fact_if serving [ -e /tmp/health/serving ]
-    fact idle "$idle_seconds"                            # since it last served
+    fact idle "$idle_seconds"                            # seconds since the node last served
     # A pod stays ready for one more check: see `ready_if`.
     drain_checks=$DRAIN_CHECKS
     if [ -n "$KUBERNETES_SERVICE_HOST" ]; then drain_checks=$((DRAIN_CHECKS + 1)); fi
-    fact drain $((drain_checks * INTERVAL_SECONDS))      # the seconds that load balancers need to notice that
+    fact drain $((drain_checks * INTERVAL_SECONDS))      # the seconds that load balancers need to notice a node leave
 }
 add_cluster_facts() {
     fact size "$size"
     fact later "$later_count"             # core nodes after this one in the peer list
     fact peers "$live_peers"              # other core nodes that respond
-    fact no-first "$lacks_first"          # the first one does not
-    fact links "$links"                   # those that are connected to it
-    fact lacks-link "$lacks_link"         # to a core node that is in the cluster
+    fact no-first "$lacks_first"          # the first core node does not respond
+    fact links "$links"                   # peers that are connected to this node
+    fact lacks-link "$lacks_link"         # this node is not connected to a core node that is in the cluster
     fact leader "$leader"
     fact quorum "$has_quorum"
     fact writes "$can_write"
     fact leaderless "$leaderless_seconds"
     fact deaf "$is_deaf"                  # see `misses_leader`
     fact lost-quorum "$is_quorum_lost"    # see `has_lost_quorum`
-    fact cut-off "$is_cut_off"            # by its own update: see `misses_peers`
-    fact resize "$next_size"              # it is its turn to restart for this number of core nodes
-    fact_if stuck is_stuck                # it has needed a repair for long enough, and it is its turn
+    fact cut-off "$is_cut_off"            # an update has cut this node off: see `misses_peers`
+    fact resize "$next_size"              # the node must now restart for this new number of core nodes
+    fact_if stuck is_stuck                # the node has needed a repair for long enough, and is next to restart
 }
 add_application_facts() {
-    fact runs-all "$runs_all"          # these three: see `assess-instances.awk`
+    fact runs-all "$runs_all"          # `assess-instances.awk` describes this fact and the next two
     fact complete "$is_complete"
     fact inactive "${inactive%% *}"
     fact_if lacked-slice has_lacked_slice

@@ -5,8 +5,8 @@
 #   core earlier has_joined is_cut_off listed next_size others own_host state
 # Sets: listed
 
-ROLLOUT_FILE=/tmp/rollout    # `keep-notes.sh` carries it to the next pod
-PEERS_FILE=/run/aether/peers # the current list
+ROLLOUT_FILE=/tmp/rollout    # `keep-notes.sh` copies this file to the next pod
+PEERS_FILE=/run/aether/peers # the current peer list
 
 # Kubernetes updates no pod before the added pods are ready, so a container restarts itself to get the longer peer list.
 has_old_peer_list() {

@@ -95,7 +95,7 @@ publish_state() {
 }
 is_about_to_change() {
     if [ -e /tmp/unmanaged ]; then return 1; fi
-    if is_starved && [ "$state" = dead ]; then return 1; fi # each round takes the CPU from Java
+    if is_starved && [ "$state" = dead ]; then return 1; fi # frequent rounds would take CPU from Java
     [ "$should_serve" = no ] || [ "$state" != connected ] || [ "$is_complete" = no ] || [ -n "$locks" ] ||
         [ "$lacks_link" = yes ] || [ -e /tmp/health/stuck ] || [ -e /tmp/health/dns ]
 }
