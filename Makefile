@@ -52,7 +52,7 @@ test-boot: setup .environments/guest/installed ## boot the user data of every VM
 	$(pytest) -m "not weekly" $(if $(AETHER_NODE_JAR),,-n 6) tests/integration/vm/test_boot*.py tests/integration/image $(ARGS)
 
 .PHONY: test-previous
-test-previous: setup ## run the previous release's apps and documented programs against this version
+test-previous: setup ## run the previous version's apps and documented programs against this version
 	python tools/previous_release.py $(ARGS)
 
 find_node_jar = from aether_infra.dev.downloads import find_node_jar; print(find_node_jar())
@@ -116,7 +116,7 @@ facts: setup ## query a provider for arguments that force replacement: make fact
 	python tools/replacement_facts.py $(PROVIDER)
 
 .PHONY: record
-record: setup ## record the public API of a release, for the comparison with the next one
+record: setup ## record the public API of a version, for the comparison with the next one
 	python tools/record_release.py
 
 .PHONY: lock

@@ -42,7 +42,7 @@ skip-check:
   - CKV_AZURE_139 # so does a private registry
   - CKV_AZURE_116 # the policy add-on needs your policy assignments
   - CKV_AZURE_117 # needs your disk encryption set
-  - CKV_AZURE_166 # quarantine needs your scanner to release each image
+  - CKV_AZURE_166 # quarantine needs your scanner to approve each image
 
   # Azure: other checks
   - CKV_AZURE_164 # new registries cannot enable Docker Content Trust since 2026-05-31

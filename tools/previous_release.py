@@ -1,7 +1,7 @@
-"""Runs the previous release's apps, and the programs and settings in its manual, against this version.
+"""Runs the previous version's apps, and the programs and settings in its manual, against this version.
 
 It also compares the fields of every `--json` output of the two versions.
-`tests/previous/releases.toml` names the release, the tests that run its programs, and the intended differences.
+`tests/previous/releases.toml` names that version, the tests that run its programs, and the intended differences.
 """
 
 # ruff: noqa: INP001, S603, S607, T201 - a script that runs Git and Python
@@ -24,7 +24,7 @@ from xml.etree import ElementTree as ET
 ROOT = Path(__file__).parents[1]
 RELEASES = tomllib.loads((ROOT / "tests/previous/releases.toml").read_text("utf-8"))
 COMMITS: Mapping[str, str] = RELEASES["commits"]
-"""The commit of each release, oldest first."""
+"""The commit of each version, oldest first."""
 PREVIOUS = list(COMMITS)[-1]
 TIMEOUT_SECONDS = 1800
 JSON_TYPES = {str: "string", int: "number", float: "number", bool: "boolean"}
@@ -32,7 +32,7 @@ NO_HISTORY = "needs the Git history: clone the repository, or run git fetch --un
 
 
 def has_release(version: str) -> bool:
-    """Whether this checkout has the commit of a release."""
+    """Whether this checkout has the commit of a version."""
     command = ["git", "-C", ROOT, "cat-file", "-e", f"{COMMITS[version]}^{{commit}}"]
     try:
         return (
@@ -43,17 +43,17 @@ def has_release(version: str) -> bool:
 
 
 def extract_release(version: str, directory: Path, *paths: str) -> None:
-    """Write the files of a release that match Git's pathspecs."""
+    """Write the files of a version that match Git's pathspecs."""
     command = ["git", "-C", ROOT, "archive", COMMITS[version], *paths]
     archive = subprocess.run(command, stdout=subprocess.PIPE, timeout=TIMEOUT_SECONDS, check=True).stdout
     subprocess.run(["tar", "-x"], input=archive, cwd=directory, timeout=TIMEOUT_SECONDS, check=True)
 
 
 def combine_trees(version: str, directory: Path) -> None:
-    """Create the tree of a release, but with the package and the test helpers of this version."""
+    """Create the tree of a version, but with the package and the test helpers of this version."""
     extract_release(version, directory, ".", ":!constructs")
     (directory / "constructs").symlink_to(ROOT / "constructs")
-    # The helpers import private names, which are free to change. As copies, they read the release's manual.
+    # The helpers import private names, which are free to change. As copies, they read that version's manual.
     shutil.copytree(ROOT / "tests/support", directory / "tests/support", dirs_exist_ok=True)
 
 
@@ -71,7 +71,7 @@ def run_apps(directory: Path) -> Iterator[str]:
 def run_tests(directory: Path, arguments: list[str]) -> list[str]:
     """Run the tests, and return those that fail."""
     report = directory / "report.xml"
-    # The release's fixtures import private names, which are free to change.
+    # That version's fixtures import private names, which are free to change.
     command = [sys.executable, "-m", "pytest", "--noconftest", "-m", "", "-q", "--tb=short"]
     command += [f"--junitxml={report}", *arguments, *RELEASES["previous"]["tests"]]
     code = subprocess.run(command, cwd=directory, timeout=TIMEOUT_SECONDS, check=False).returncode
@@ -86,7 +86,7 @@ def run_tests(directory: Path, arguments: list[str]) -> list[str]:
 
 
 def compare_json(version: str) -> list[str]:
-    """Return the fields that a release prints with `--json`, and this version does not."""
+    """Return the fields that `version` prints with `--json`, and this version does not."""
     with TemporaryDirectory(prefix="aether-released-") as name:
         release = Path(name)
         extract_release(version, release, "constructs", "apps", "applications")

@@ -1,4 +1,4 @@
-"""Lists the public API of this version, and compares it with the record of the previous release.
+"""Lists the public API of this version, and compares it with the record of the previous version.
 
 `record_release.py` writes that record.
 """
@@ -173,7 +173,7 @@ def find_parameters(public_name: str, *, only_documented: bool = False) -> set[s
 
     Args:
         public_name: a result of `list_names`.
-        only_documented: omit undocumented attributes, which a new release must not make public.
+        only_documented: omit undocumented attributes, which a new version must not make public.
     """
     kind, _, name = public_name.partition(" ")
     if kind == "command":

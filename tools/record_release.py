@@ -1,7 +1,7 @@
 """Records the public API of this version, so that the tests can compare the next version with it.
 
-Run `make record` when you release. It replaces the records of names and keys, and adds the stacks of the examples to
-those of earlier releases, whose states must still upgrade. `public_api.py` describes the files.
+Run `make record` when you publish a version. It replaces the records of names and keys, and adds the stacks of the
+examples to those of earlier versions, whose states must still upgrade. `public_api.py` describes the files.
 """
 
 # ruff: noqa: INP001 - a script, not a package

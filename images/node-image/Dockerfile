@@ -1,4 +1,4 @@
-# A released Aether node with a current JDK, the current Netty 4.2 and PostgreSQL's JDBC driver.
+# An official Aether node with a current JDK, the current Netty 4.2 and PostgreSQL's JDBC driver.
 #
 # `aether-infra image push` builds it. `aether-infra docs image` explains the arguments.
 

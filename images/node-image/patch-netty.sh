@@ -1,5 +1,5 @@
 #!/bin/sh
-# Write a copy of Aether's node JAR in which Netty is replaced by a release from Maven Central.
+# Write a copy of Aether's node JAR in which Netty is replaced by a version from Maven Central.
 #
 # Usage: [NETTY_VERSION=4.2.22.Final] patch-netty.sh RELEASED.jar PATCHED.jar
 # Needs Maven, unzip and zip. The default version is in pom.xml.

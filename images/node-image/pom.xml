@@ -11,7 +11,7 @@
     <packaging>pom</packaging>
 
     <properties>
-        <!-- The newest 4.2 release. The upper bound also excludes the previews of 4.3. -->
+        <!-- The newest 4.2 version. The upper bound also excludes the previews of 4.3. -->
         <netty.version>[4.2.22.Final,4.2.9999)</netty.version>
         <jdbc.version>[42.7.8,42.7.9999)</jdbc.version>
     </properties>

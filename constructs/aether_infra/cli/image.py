@@ -128,7 +128,7 @@ def _log_in(login: RegistryLogin, cluster: DeployedCluster, host: str) -> None:
 
 
 def _find_released_image(section: CloudSection) -> str:
-    """Return Aether's own image of the release that the nodes run, so that patching never changes the release."""
+    """Return Aether's own image of the version that the nodes run, so that patching never changes the version."""
     if section.config.cloud.image and release_of_image(section.image):
         return section.image
     if section.config.release.name == DEFAULT_RELEASE.name:

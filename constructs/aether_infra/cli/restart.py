@@ -65,7 +65,7 @@ def command(name: str | None, target: Target, *, every: bool, force: bool, yes: 
 
 
 def confirm_downtime(access: ClusterAccess, command_words: str, *, yes: bool) -> None:
-    """Ask for confirmation if the release cannot restart one core node at a time."""
+    """Ask for confirmation if the cluster's version of Aether cannot restart one core node at a time."""
     cluster = access.cluster
     if not (cluster.release.restart_policy.is_rolling or yes):
         warning = (

@@ -97,10 +97,10 @@ class Bug(Enum):
 
 @frozen(kw_only=True)
 class Dialect:
-    """The routes and rules of the management API in one or more releases."""
+    """The routes and rules of the management API in one or more versions of Aether."""
 
     name: str
-    """The first release line that has this dialect."""
+    """The first version of Aether that has this dialect."""
     probe: str
     """A path that a node serves itself, with or without a quorum, and that no older dialect has."""
     routes: Routes
@@ -126,7 +126,7 @@ class Dialect:
     removed the blueprint. If empty, only `events` has the cause."""
 
     def has(self, bug: Bug) -> bool:
-        """Whether the releases with this dialect have a bug."""
+        """Whether the versions with this dialect have a bug."""
         return bug in self.bugs
 
     def error_reason(self, document: Any) -> str:

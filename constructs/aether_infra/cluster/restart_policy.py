@@ -1,4 +1,4 @@
-"""How the core nodes of a release restart: one at a time, or all at once. `Release.restart_policy` selects one."""
+"""How the core nodes restart: one at a time, or all at once. `Release.restart_policy` selects one."""
 
 from __future__ import annotations
 

@@ -42,7 +42,7 @@ def describe_saturation(
         utilizations: the CPU utilization, from 0 to 1, of each core node that reports one.
         core_nodes: the configured number of core nodes.
         has_workers: whether the cluster can have workers.
-        dialect: that of the nodes' release.
+        dialect: the dialect of the nodes' version of Aether.
     """
     percent = round(100 * fmean(utilizations or [0]))
     if percent <= SATURATED_PERCENT:
@@ -54,7 +54,7 @@ def describe_saturation(
 def advise_scaling(core_nodes: int, dialect: Dialect, *, has_workers: bool = False) -> str:
     """The configuration change that adds capacity, as the end of a sentence.
 
-    More core nodes slow down consensus, so they are advised only for a release without workers.
+    More core nodes slow down consensus, so they are advised only for a version of Aether without workers.
     """
     if has_workers:
         return f"raise max_nodes if the cluster has reached it, or {LARGER_NODES}"

@@ -110,7 +110,7 @@ class ClusterFacts:
     image: str
     """Image of the nodes; empty if its tag is unknown until apply."""
     has_version: bool
-    """Whether the user has stated the Aether release, apart from the image's tag."""
+    """Whether the user has stated the Aether version, apart from the image's tag."""
     secrets: Collection[str]
     """Names of the environment variables that come from secrets."""
     zone_count: int

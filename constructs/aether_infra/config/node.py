@@ -97,7 +97,7 @@ class ClusterConfig(Table):
     environment: Literal["local", "docker", "kubernetes"] | None = key(None)
     """Aether's profile of default settings. Default: chosen by Aether."""
     tls: bool = key(default=False)
-    """Not supported: `true` is rejected with every release. Terminate TLS at the load balancer instead."""
+    """Not supported: `true` is rejected with every version of Aether. Terminate TLS at the load balancer instead."""
 
 
 @frozen(kw_only=True)

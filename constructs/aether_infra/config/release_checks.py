@@ -1,4 +1,4 @@
-"""Checks that depend on the Aether release. The loader calls each one with the `AetherConfig`.
+"""Checks that depend on the version of Aether. The loader calls each one with the `AetherConfig`.
 
 Source, in https://github.com/pragmaticalabs/pragmatica at 1.0.0-alpha and as of 2026-11: ConfigLoader.java.
 """

@@ -50,14 +50,14 @@ class SharedTables(Table):
 
     @property
     def release(self) -> Release:
-        """The Aether release that the nodes run, with this file's overrides."""
+        """The version of Aether that the nodes run, with this file's overrides."""
         image = self.cloud.image or ""
         version = self.cluster.version or ""
         health = self.cloud.health
         release = release_of_image(image) or find_release(version) or DEFAULT_RELEASE
         for name in ("liveness_path", "readiness_path"):
             path = getattr(health, name)
-            if path not in {None, "/health"}:  # No release serves /health.
+            if path not in {None, "/health"}:  # No version serves /health.
                 release = evolve(release, **{name: path})
         return release
 

@@ -41,7 +41,7 @@ class DownloadError(Exception):
 
 
 def find_node_jar() -> Path:
-    """Return `$AETHER_NODE_JAR`, or else the release's JAR in the cache.
+    """Return `$AETHER_NODE_JAR`, or else Aether's official JAR in the cache.
 
     Raises:
         UsageError: the variable does not name a node's JAR.

@@ -61,7 +61,7 @@ class Health:
     core_cpu: Mapping[str, float] = field(factory=dict)
     """CPU utilization of the container of each running core node whose supervisor reports it."""
     supports_draining: bool = False
-    """Whether a core node can be drained and activated again. In later releases a drain stops the process."""
+    """Whether a core node can be drained and activated again. In later versions a drain stops the process."""
     supervisors: Mapping[str, SupervisorState] = field(factory=dict)
     """What the health ports say. They are read only if the cluster can have workers."""
     unobserved: frozenset[str] = frozenset()
@@ -134,10 +134,10 @@ class _Consensus:
 class AetherClient:
     """Client for the management API of all nodes of a cluster.
 
-    Image tags move, so the API dialect comes from probing each core node and not from the configured release.
+    Image tags move, so the API dialect comes from probing each core node and not from the configured version.
 
     Args:
-        release: the configured release line, which determines the health check paths and the form of node ids.
+        release: the configured version of Aether, which determines the health check paths and the form of node ids.
         quorum: how many core nodes, including itself, must be connected to a core node for it to count as ready.
         port: the nodes' management port.
         api_key: a key with the OPERATOR role; empty if the nodes require none.
@@ -233,7 +233,7 @@ class AetherClient:
         return [document for _, document in results]
 
     def _supports_draining(self, dialects: Collection[Dialect]) -> bool:
-        """Whether a drain can be undone. Until a node has been identified, the configured release decides."""
+        """Whether a drain can be undone. Until a node has been identified, the configured version decides."""
         return any(each.routes.activate for each in dialects) if dialects else self._release.draining
 
     async def read_slices(self, node: Node) -> list[Any] | None:
@@ -285,12 +285,12 @@ class AetherClient:
                 dialect = candidate
                 break
             if status not in {HTTPStatus.OK, HTTPStatus.NOT_FOUND}:
-                return status, None  # Continuing would mistake the node for an older release.
+                return status, None  # Continuing would mistake the node for an older version of Aether.
         if dialect is None:
             return HTTPStatus.NOT_FOUND, None
         process_id = self._process_ids.get(node.node_id, node.node_id)
         status, document = await self._get(node, dialect.routes.node_status.format(process_id))
-        if document is None:  # The node may have restarted with a different release.
+        if document is None:  # The node may have restarted with a different version of Aether.
             self._dialects.pop(node.id, None)
         else:
             self._dialects[node.id] = dialect

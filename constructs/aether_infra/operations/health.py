@@ -294,7 +294,7 @@ def _reunite(views: Sequence[Membership], access: ClusterAccess | None) -> Remed
 
 
 def _has_lost_core_nodes(api: ManagementApi, nodes: Membership) -> bool:
-    """Whether core nodes have stopped in a release that does not let them rejoin."""
+    """Whether core nodes have stopped in a version of Aether that does not let them rejoin."""
     return len(nodes.connected_core) < nodes.size and not api.dialect.reuses_ids
 
 

@@ -59,19 +59,19 @@ class Progress:
 class LockRecord:
     """The content of the lock. As a string, it is a valid tag value on every cloud: at most 256 plain characters.
 
-    It has six fields, because an earlier release takes anything else for a released lock.
+    It has six fields, because Aether Infra 0.14.0 takes anything else for a free lock.
     """
 
     time: int = 0
     """When the owner last wrote it, in seconds since the epoch."""
     token: str = ""
-    """A random id of the owner; empty once the lock is released."""
+    """A random id of the owner; empty once the lock is free."""
     owner: str = ""
     progress: Progress = Progress()
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        """Parse a record. Anything else counts as a released lock."""
+        """Parse a record. Anything else counts as a free lock."""
         if not (match := RECORD.fullmatch(text)):
             return cls()
         done = frozenset(filter(None, match["done"].split("+")))
@@ -136,7 +136,7 @@ class OperationLock:
             self.renew()
 
     def release(self) -> None:
-        """Release the lock. The progress of an unfinished restart stays in the record."""
+        """Give up the lock. The progress of an unfinished restart stays in the record."""
         self._released.set()
         with self._writing:
             if not self._is_held:

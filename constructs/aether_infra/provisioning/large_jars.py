@@ -43,7 +43,7 @@ def check_large_jars(section: CloudSection, plan: Plan, *, allow_unknown: bool) 
 
 
 def removes_repairs(plan: Plan) -> bool:
-    """Whether the nodes lose the repairs, because of the key or another release of Aether."""
+    """Whether the nodes lose the repairs, because of the key or another version of Aether."""
     before = plan.outputs.old_summaries.get(SUMMARY_OUTPUT, {})
     after = plan.outputs.new_summaries.get(SUMMARY_OUTPUT, before)  # A plan with errors may have no outputs.
     return _has_repairs(before) and not _has_repairs(after)

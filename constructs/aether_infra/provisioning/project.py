@@ -35,7 +35,7 @@ def find_parent_config() -> Path | None:
 def find_project(configs: Sequence[AetherConfig]) -> Path:
     """Return the directory that contains the output directory of configurations, and their local states.
 
-    That is the files' own project. But releases up to 0.7.0 always used the current directory, as cdktf does, so it is
+    That is the files' own project. But versions up to 0.7.0 always used the current directory, as cdktf does, so it is
     kept if it has the state or, without any local state, if it has been used for this.
 
     Raises:

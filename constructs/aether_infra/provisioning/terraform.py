@@ -1,4 +1,4 @@
-"""Runs Terraform or OpenTofu, and stops it after a signal so that it saves its state and releases its lock.
+"""Runs Terraform or OpenTofu, and stops it after a signal so that it saves its state and frees its lock.
 
 After one interrupt, Terraform waits for the running operations, and not every provider cancels them: that of Kubernetes
 waits until its rollout times out. After a second one, Terraform exits without saving. So it gets only one, and its

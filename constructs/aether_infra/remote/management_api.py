@@ -108,7 +108,7 @@ class ManagementApi:
 
     @property
     def routes(self) -> Routes:
-        """The paths of the node's release."""
+        """The paths of the node's version of Aether."""
         return self.dialect.routes
 
     def within(self, seconds: float) -> Self:

@@ -230,7 +230,7 @@ class Preflight(Generic[Section]):
         raise NotImplementedError
 
     def read_location(self, deployed: DeployedCluster) -> Location:
-        """Find out where a state's resources are, from the identifiers that every release has recorded."""
+        """Find out where a state's resources are, from the identifiers that every version has recorded."""
         raise NotImplementedError
 
     def check_route(self) -> CheckResult:

@@ -57,7 +57,7 @@ def _read_entries(rules: AccessList, summary: Summary) -> list[str]:
 
 
 def _includes(rules: AccessList, wide: str, narrow: str) -> bool:
-    """An entry that is hidden, or that a later release has recorded, can only be compared as a whole."""
+    """An entry that is hidden, or that a later version has recorded, can only be compared as a whole."""
     if rules.advise(wide) or rules.advise(narrow):
         return wide in {narrow, hide(narrow)} or hide(wide) == narrow
     return rules.includes(wide, narrow)

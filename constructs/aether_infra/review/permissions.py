@@ -29,7 +29,7 @@ def find_revoked_secrets(plan: Plan) -> Iterator[Finding]:
 
 
 def _review_policies(plan: Plan, changed: list[ResourceChange]) -> Iterator[Finding]:
-    """The retained policy is missing in the state of an earlier release, and in a role that has no room for it."""
+    """The retained policy is missing in the state of an earlier version, and in a role that has no room for it."""
     policies = [each for each in changed if has_role(each.type, "early_policy") and each.differences]
     retained = [each for each in changed if each.change.before.get("name") == RETAINED_POLICY]
     # On Fargate, the task role has such a policy too, but the execution role reads the secrets.

@@ -1,6 +1,6 @@
-"""Infers the roles of resources in stacks of releases 0.1.0 to 0.6.0, which recorded none.
+"""Infers the roles of resources in stacks of versions 0.1.0 to 0.6.0, which recorded none.
 
-Later releases record them with `assign_role` in `terraform/roles.py`.
+Later versions record them with `assign_role` in `terraform/roles.py`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import Final
 
 from aether_infra.cluster.markers import MANAGEMENT, MANAGER
 
-# These patterns match the addresses that those releases created, and never change.
+# These patterns match the addresses that those versions created, and never change.
 _HASH: Final = "_[0-9A-F]{8}"
 _UNRECORDED_NODE: Final = re.compile(r"\w+\.[\w-]+_(node-\d+)[_-]")
 _UNRECORDED_MANAGER: Final = re.compile(
@@ -31,7 +31,7 @@ _UNRECORDED_INTERNAL: Final = re.compile(r"(?:azurerm|oci)_\w+\.([\w-]+_internal
 
 
 def infer_role(address: str, existing: Collection[str] = ()) -> str:
-    """The role of a resource that a release up to 0.6.0 created; empty if it has none.
+    """The role of a resource that a version up to 0.6.0 created; empty if it has none.
 
     Args:
         address: the resource's address.

@@ -1,4 +1,4 @@
-"""Reads the stacks and summaries of releases up to 0.14.0, with which the change review compares the current ones."""
+"""Reads the stacks and summaries of versions up to 0.14.0, with which the change review compares the current ones."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def convert_stacks(stacks: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def convert_summary(summary: Mapping[str, str]) -> dict[str, str]:
-    """A summary as this release would record it."""
+    """A summary as this version would record it."""
     converted = {subject: value for subject, value in summary.items() if subject not in _FORMER_SUBJECTS}
     if converted.get("repairs") != "yes":  # Nodes without the repairs had a warning as the value.
         converted.pop("repairs", None)

@@ -61,7 +61,7 @@ def pin_account(scope: Construct, kind: str, account: str) -> None:
 def pin_protected_value(scope: Construct, id_: str, value: str, message: str, *, protect: bool) -> None:
     """Pin a value as `pin_value` does, and also block removing the pin. Without `protect`, there is no pin."""
     add_protection(pin_value(scope, id_, value, message), protect=protect)
-    if not protect:  # only its address is needed, to release it while other resources stay protected
+    if not protect:  # only its address is needed, to unprotect it while other resources stay protected
         scope.node.try_remove_child(id_)
 
 

@@ -87,7 +87,7 @@ class _Protected:
 
     @property
     def keys(self) -> list[str]:
-        """The instance keys of the resource, and of its parts that are not released."""
+        """The instance keys of the resource, and of its parts that stay protected."""
         kept = (part for part in self.parts if part not in self.released_parts)
         return [self.address, *(f"{self.address}[{part}]" for part in kept)]
 

@@ -1,4 +1,4 @@
-"""Makes Terraform reject a plan that restarts a core node, on releases where that restarts the whole cluster.
+"""Makes Terraform reject a plan that restarts a core node, on Aether versions where that restarts the whole cluster.
 
 A pinned value would not do: what a node runs can be unknown until apply, and it can drift. Instead, one resource is
 replaced whenever the plan changes an argument that restarts a core node, and records the time of that plan. Its
@@ -30,7 +30,7 @@ from aether_infra.terraform.roles import find_roles
 
 def guard_restarts(scope: Construct, cluster: AetherCluster) -> None:
     """Block the changes that restart a whole cluster. Call it once `scope` has all of the cluster's resources."""
-    # Every release records this, so that a change to one with the guard does not count as a first apply.
+    # Every stack records this, so that a change to an Aether version with the guard is not taken for a first apply.
     first_apply = DataResource(
         scope,
         "protected-since",

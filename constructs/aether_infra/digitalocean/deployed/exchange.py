@@ -47,8 +47,6 @@ LEAVE_SECONDS = 900
 class Exchange:
     """This Droplet's copy of the entries. Creating one writes nothing, so any process can read them.
 
-    The CLI of releases up to 0.8.0 uses this class on Droplets, so its names must not change.
-
     Args:
         root: prefix of all paths, for tests.
     """

@@ -51,7 +51,7 @@ def add_bundles(scope: Construct, add: AddObject, namespace: Namespace) -> Kuber
         "${each.key}",
         immutable=True,
         binary_data={FILE: "${sensitive(each.value)}"},
-        # A release without bundles then deletes them last, and only if its rollout has succeeded. Terraform propagates
+        # Going back to 0.14.0 then deletes the bundles last, and only after a successful rollout. Terraform propagates
         # this setting to all dependencies, where it could make the replacement of a team's resource fail.
         lifecycle={"create_before_destroy": True} if isinstance(stack_of(scope), ClusterStack) else None,
     )

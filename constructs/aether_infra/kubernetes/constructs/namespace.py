@@ -40,7 +40,7 @@ class Namespace(KubernetesResource):
         annotations: Mapping[str, str],
     ) -> None:
         found = KubernetesDataSource(scope, f"{id_}-found", "namespace_v1", name=name).fqn
-        # A namespace with our label but without the annotation is from an older release, and is already in the state.
+        # A namespace with our label but without the annotation is from an earlier version, and already in the state.
         in_state = (
             f'try({found}.metadata[0].labels["{MANAGED_BY}"] == "{labels[MANAGED_BY]}"'
             f' && !contains(keys({found}.metadata[0].annotations), "{CREATED}"), false)'
@@ -91,7 +91,7 @@ class Namespace(KubernetesResource):
 
         Args:
             from_environment: whether `$KUBECONFIG` selects the cluster. If so, a state without a pin is rejected,
-                because it was deployed by a release that ignored the variable.
+                because it was deployed by an earlier version that ignored the variable.
             selected_in: where the user selects the cluster, for the error message.
         """
         if self._scope.node.try_find_child("kubernetes-cluster"):

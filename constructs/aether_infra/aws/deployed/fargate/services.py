@@ -92,7 +92,7 @@ class Services:
                     TargetGroupArn=balancer["targetGroupArn"], Targets=[target]
                 )
             except ClientError as error:
-                # This update may have deleted the group. A permissions boundary for 0.8.0 may not allow the request.
+                # This update may have deleted the group. A permissions boundary may not allow the request.
                 if error.response["Error"]["Code"] not in {"TargetGroupNotFound", "AccessDenied"}:
                     raise
                 print(error)  # noqa: T201 - Lambda writes it to the log
