@@ -108,7 +108,7 @@ def find_lost_fields(old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator
     """Yield each field that a command no longer prints, or that has another type now."""
     for command, output in old.items():
         if not output:
-            yield f"{command} --json: the release printed nothing to compare"
+            yield f"{command} --json: that version printed nothing to compare"
         for field in sorted(set(list_fields(output)) - set(list_fields(new[command]))):
             yield f"{command} --json: {field}"
 
@@ -141,7 +141,7 @@ def main(arguments: list[str]) -> int:
     version = PREVIOUS
     if not has_release(version):
         if any(map(has_release, COMMITS)):
-            sys.exit(f"The history has older releases, but not {COMMITS[version]}: correct releases.toml.")
+            sys.exit(f"The history has older versions, but not {COMMITS[version]}: correct releases.toml.")
         print(f"SKIPPED: the comparison with {version} {NO_HISTORY}")
         return 0
     with TemporaryDirectory(prefix="aether-previous-") as name:

@@ -63,7 +63,7 @@ def render_examples() -> dict[str, Any]:
 def main() -> None:
     """Update the records. Nothing is written until everything has been computed."""
     if __version__ in COMMITS:
-        raise SystemExit(f"{__version__} is released, so its records are final. Raise __version__ first.")
+        raise SystemExit(f"{__version__} is published, so its records are final. Raise __version__ first.")
     names, keys = describe_names(), describe_keys()
     versions = json.loads(lzma.decompress(public_api.STACKS_FILE.read_bytes())) | {
         __version__: render_examples()

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Write a copy of Aether's node JAR in which Netty is replaced by a version from Maven Central.
 #
-# Usage: [NETTY_VERSION=4.2.22.Final] patch-netty.sh RELEASED.jar PATCHED.jar
+# Usage: [NETTY_VERSION=4.2.22.Final] patch-netty.sh ORIGINAL.jar PATCHED.jar
 # Needs Maven, unzip and zip. The default version is in pom.xml.
 
 set -eu
@@ -16,12 +16,12 @@ netty_version() {
     unzip -p "$1" META-INF/maven/io.netty/netty-common/pom.properties 2>/dev/null | sed -n 's/^version=//p'
 }
 
-[ $# = 2 ] || fail "usage: patch-netty.sh RELEASED.jar PATCHED.jar"
+[ $# = 2 ] || fail "usage: patch-netty.sh ORIGINAL.jar PATCHED.jar"
 released=$1
 patched=$2
 old_version=$(netty_version "$released")
 case $old_version in 4.2.*) ;; *) fail "$released is not a JAR with Netty 4.2" ;; esac
-case ${NETTY_VERSION:-} in '' | 4.2.*) ;; *) fail "NETTY_VERSION must be a 4.2 release, such as 4.2.22.Final" ;; esac
+case ${NETTY_VERSION:-} in '' | 4.2.*) ;; *) fail "NETTY_VERSION must be a 4.2 version, such as 4.2.22.Final" ;; esac
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -120,7 +120,7 @@ def list_errors(*lines: str) -> dict[str, str]:
         (
             'cluster.version = "1.0.0-rc4"',
             "cloud.image",
-            {"that release": f'cluster.version = "1.0.0-rc4"\n{PREVIEW}'},
+            {"that version": f'cluster.version = "1.0.0-rc4"\n{PREVIEW}'},
         ),
         (
             "cloud.max_concurrent_requests = 8\ncloud.repairs = false",

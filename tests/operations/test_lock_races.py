@@ -168,7 +168,7 @@ def test_failed_renewals_are_reported_once_the_lock_has_expired(platform, capsys
         platform.run_long_step(seconds)
     output = capsys.readouterr().err
     assert (lock.LOST_WARNING in output) == is_lost
-    assert "the lock was not released" in output
+    assert "the lock was not freed" in output
 
 
 def test_a_late_renewal_does_not_take_a_released_lock(platform):

@@ -20,7 +20,7 @@ def test_the_recipe_patches_the_default_image() -> None:
 
 @pytest.mark.parametrize(
     ("bundled", "wanted", "message"),
-    [("4.1.100.Final", "", "is not a JAR with Netty 4.2"), ("4.2.9.Final", "4.1.130.Final", "a 4.2 release")],
+    [("4.1.100.Final", "", "is not a JAR with Netty 4.2"), ("4.2.9.Final", "4.1.130.Final", "a 4.2 version")],
 )
 @pytest.mark.linux
 @pytest.mark.needs("unzip")

@@ -27,7 +27,7 @@ def test_a_json_field_may_be_added_but_not_removed_or_retyped() -> None:
     assert list(previous_release.find_lost_fields(old, new)) == [
         "list --json: [].host.name",
         "list --json: [].id as a number",
-        "show --json: the release printed nothing to compare",
+        "show --json: that version printed nothing to compare",
     ]
 
 

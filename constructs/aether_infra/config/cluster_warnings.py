@@ -64,7 +64,7 @@ def _warn_of_image(facts: ClusterFacts) -> Iterator[Problem]:
             f"uses the floating tag {tag}: upstream moves it to newer builds with a different management API, "
             f"while the nodes are configured for Aether {release.name}"
         )
-        yield Problem("cloud.image", message, f"use a release tag, such as {show(DEFAULT_IMAGE)}")
+        yield Problem("cloud.image", message, f"use a version tag, such as {show(DEFAULT_IMAGE)}")
     elif image and not facts.has_version and not release_of_image(image):
         message = f"does not indicate its Aether version, so {release.name} is assumed"
         yield Problem(

@@ -31,7 +31,7 @@ def _check_release(config: AetherConfig) -> Iterator[Problem]:
     version = find_release(config.cluster.version or "")
     if image and version and image != version:
         message = f"is {show(config.cluster.version)}, but the image contains Aether {image.name}"
-        remedy = Phrase(file="remove it", construct="pass that release to AetherCluster")
+        remedy = Phrase(file="remove it", construct="give AetherCluster that version")
         yield Problem("cluster.version", message, Text(remedy))
     if config.cluster.tls:
         reason = "the nodes cannot form a cluster"

@@ -183,7 +183,7 @@ def _require_image(section: CloudSection) -> Iterator[Problem]:
         message = (
             f"is required with this cluster.version, because the default image has Aether {DEFAULT_VERSION}"
         )
-        yield Problem("cloud.image", message, "set it to an image of that release")
+        yield Problem("cloud.image", message, "set it to an image of that version")
 
 
 def _lacks_nat(section: CloudSection) -> bool:

@@ -192,7 +192,7 @@ def _find_reason_to_pause(cluster: AetherCluster, scaling: Scaling, now: Cluster
     health = observation.health
     if health.unrecognized:
         names = ", ".join(sorted(health.unrecognized))
-        return f"the management API of {names} is not recognized. Check the image's Aether release"
+        return f"the management API of {names} is not recognized. Check the image's Aether version"
     if not _has_quorum(cluster, observation):
         return "the core nodes have no quorum or no leader"
     waited = max((now.unhealthy_seconds.get(node.id, 0.0) for node in now.unreachable), default=0.0)

@@ -148,7 +148,7 @@ class OperationLock:
             except LockedError:
                 return
             except AccessError as error:
-                report(f"warning: the lock was not released, and expires in {EXPIRY_SECONDS} s: {error}")
+                report(f"warning: the lock was not freed, and expires in {EXPIRY_SECONDS} s: {error}")
 
     def _read(self) -> tuple[LockRecord, str]:
         text, version = self._store.read()

@@ -81,7 +81,7 @@ def state_locked(stack: str, terraform: str, lock_id: str) -> CommandError:
     unlock = f"{terraform} force-unlock -force {shlex.quote(lock_id)}"
     return CommandError(
         f"the state of {stack} is locked. If the command that has the lock still runs, wait for it",
-        remedies=[Remedy("If it has ended, release its lock, and run your command again", [unlock])],
+        remedies=[Remedy("If it has ended, free its lock, and run your command again", [unlock])],
     )
 
 

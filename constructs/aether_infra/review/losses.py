@@ -69,7 +69,7 @@ def _review_resources(plan: Plan) -> Iterator[Finding]:
         if each.deletes and each.role in {MANAGER, MANAGEMENT}:
             yield from _review_optional_part(each)
         elif _releases_load_balancer(each):
-            message = f"{each.address} releases its load balancer: you lose its address"
+            message = f"{each.address} gives up its load balancer: you lose its address"
             yield destructive("address", message, each)
         elif each.deletes and each.node_id not in retired and not _stores_bundles(each):
             deleted.setdefault((each.type, each.creates), []).append(each)

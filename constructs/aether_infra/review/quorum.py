@@ -34,7 +34,7 @@ def review_core_nodes(plan: Plan) -> Iterator[Finding]:
         yield from findings
         return
     if trips_restart_guard(plan) and not any(each.effect == "restart" for each in findings):
-        findings.append(note("restart", "the release changes, or the last update did not finish"))
+        findings.append(note("restart", "the version of Aether changes, or the last update did not finish"))
     for finding in findings:
         yield _as_whole_restart(finding) if finding.effect == "restart" else finding
 
@@ -54,7 +54,7 @@ def _read_input(change: ResourceChange) -> Mapping[str, object]:
 
 def _as_whole_restart(finding: Finding) -> Finding:
     message = (
-        f"{finding.message}. On this Aether release a core node cannot rejoin, so the whole cluster must "
+        f"{finding.message}. On this Aether version a core node cannot rejoin, so the whole cluster must "
         "restart: the applications are down for several minutes, and stream records and entity state are lost. "
         f"If the cluster is degraded afterwards, run {REPAIR_COMMAND}"
     )

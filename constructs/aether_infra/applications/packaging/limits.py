@@ -42,5 +42,5 @@ def _check_envelope(dialect: Dialect, jar: Slice) -> Iterator[Problem]:
         hint = f"the nodes load up to {dialect.max_envelope}; build it with Aether 0.25.0"
         yield Problem(jar.name, f"is too new {reason}", hint)
     elif jar.envelope < dialect.min_envelope:
-        hint = f"the nodes load {dialect.min_envelope} and later; build it with their release of Aether"
+        hint = f"the nodes load {dialect.min_envelope} and later; build it with their version of Aether"
         yield Problem(jar.name, f"is too old {reason}", hint)
