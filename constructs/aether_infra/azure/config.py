@@ -213,7 +213,7 @@ class AzureConfig(CloudSection):
     service_cidr: str = key("172.20.0.0/16", network(13, 27), compute="aks")
     """CIDR range for Kubernetes services."""
     subnet_id: str | None = key(None, azure_id("Microsoft.Network", "virtualNetworks", "subnets"))
-    """Existing subnet for the nodes, in the same subscription. Default: a new virtual network is created."""
+    """Existing subnet for the nodes, in the same subscription. Default: a new virtual network."""
     outbound_type: OutboundType | None = key(None, compute="aks", needs="subnet_id")
     """How AKS reaches the internet from the existing subnet. `aether-infra doctor --account` names the right value.
     Default: a deployed cluster keeps its type, and a new one gets `userDefinedRouting` if the subnet has a route table,
@@ -244,11 +244,11 @@ class AzureConfig(CloudSection):
     disk_encryption_set_id: str | None = key(None, azure_id("Microsoft.Compute", "diskEncryptionSets"))
     """Disk encryption set for all disks. Default: platform-managed keys."""
     dns_zone_id: str | None = key(None, azure_id("Microsoft.Network", "dnsZones"), needs="cloud.domain")
-    """Existing DNS zone for `cloud.domain`. Default: a new one is created."""
+    """Existing DNS zone for `cloud.domain`. Default: a new one."""
     log_analytics_workspace_id: str | None = key(
         None, azure_id("Microsoft.OperationalInsights", "workspaces")
     )
-    """Existing Log Analytics workspace. Default: a new one is created."""
+    """Existing Log Analytics workspace. Default: a new one."""
     admin_group_ids: tuple[str, ...] = key((), list_of(UUID), compute="aks")
     """Object IDs of the Microsoft Entra groups that administer the Kubernetes cluster, in addition to the principal
     that first deploys it. Default: none."""
@@ -275,8 +275,8 @@ class AzureConfig(CloudSection):
     node_os_upgrade_channel: OsUpgradeChannel = key("NodeImage", compute="aks")
     """Channel for automatic updates of the nodes' operating system."""
     endpoint_public: bool = key(default=False, compute="aks")
-    """Whether the Kubernetes API has a public endpoint. Without a public endpoint, you must deploy the workload stack
-    from inside the network."""
+    """Whether the Kubernetes API has a public endpoint. Without one, deploy the workload stack from inside the
+    network."""
     authorized_cidrs: tuple[str, ...] = key((), list_of(network(), 0, MAX_AUTHORIZED_NETWORKS), compute="aks")
     """CIDR ranges that can reach the public Kubernetes API. Default: none."""
     maintenance: MaintenanceWindow = key(compute="aks")

@@ -87,9 +87,8 @@ class ClusterConfig(Table):
     name: str = key("aether", CLUSTER_NAME)
     """Name of the cluster. It is part of every resource name, so changing it replaces the cluster."""
     nodes: int | None = key(None, choice(*CORE_NODES))
-    """Number of core nodes. Core nodes run the applications and vote on the cluster's state. The cluster works only
-    while a quorum is up, which is more than half of the core nodes. Default: the largest of 3, 5 and 7 that does not
-    exceed `min_nodes`."""
+    """Number of core nodes. The cluster serves only while more than half of them are up. Default: the largest of 3, 5
+    and 7 that does not exceed `min_nodes`."""
     version: str | None = key(None, VERSION)
     """Aether version in the image, which determines the health checks and available features. Default: the tag of an
     official Aether image, otherwise 1.0-alpha."""
@@ -97,7 +96,7 @@ class ClusterConfig(Table):
     environment: Literal["local", "docker", "kubernetes"] | None = key(None)
     """Aether's profile of default settings. Default: chosen by Aether."""
     tls: bool = key(default=False)
-    """Not supported: `true` is rejected with every version of Aether. Terminate TLS at the load balancer instead."""
+    """Not supported: `true` is rejected. Terminate TLS at the load balancer instead."""
 
 
 @frozen(kw_only=True)
@@ -111,11 +110,11 @@ class ResourcesConfig(Table):
     cpu_limit: str = key("2", CPU)
     """Maximum vCPUs of each node."""
     memory_request: str = key("1Gi", MEMORY)
-    """Memory reserved for each node on Kubernetes. Without this key, the request rises to the memory that a node needs
-    with a full heap, provided that this amount fits on a Kubernetes node."""
+    """Memory reserved for each node on Kubernetes. Without this key, it rises to what a node needs with a full heap, if
+    that fits on the host."""
     memory_limit: str = key("2Gi", MEMORY)
-    """Maximum memory of each node. The limit must exceed the Java heap by 25%, and by at least 256 MiB. With less than
-    512 MiB outside the heap, a node can be OOM-killed before its heap is full."""
+    """Maximum memory of each node. It must exceed the Java heap by 25%, and by at least 256 MiB. With less than 512 MiB
+    outside the heap, a node can be OOM-killed before its heap is full."""
 
     @property
     def memory_mib(self) -> int:

@@ -93,12 +93,10 @@ class CloudSection(Table):
     compute: str = key("")
     """Compute type that runs the nodes. Default: see the table of each cloud."""
     min_nodes: int = key(lambda section: section.config.cluster.nodes or CORE_NODES[0], number(3, 1000))
-    """Minimum number of nodes, including core nodes. Each node beyond the core nodes is a worker. Default: the number
-    of core nodes."""
+    """Minimum number of core nodes and workers together. Default: the number of core nodes."""
     max_nodes: int = key(lambda section: section.default_max_nodes, number(3, 1000))
-    """Maximum number of nodes, including core nodes. Each node beyond the core nodes is a worker. Default: the number
-    of core nodes. If another key enables workers, the default is the larger of 10 and `min_nodes`. Those keys are
-    `worker_mode`, `spot`, `[cloud.scaling]`, the runtime manager, and a `min_nodes` above the number of core nodes."""
+    """Maximum number of core nodes and workers together. Default: the number of core nodes, or the larger of 10 and
+    `min_nodes` if another key enables workers."""
     allowed_cidrs: tuple[str, ...] = key(
         lambda section: (NOBODY if section.is_closed_by_default else ANYWHERE,), list_of(network())
     )
@@ -108,8 +106,8 @@ class CloudSection(Table):
     """Whether clients on the internet may reach the applications without TLS. Their API keys and tokens can then be
     intercepted."""
     management_cidrs: tuple[str, ...] = key((), list_of(network()))
-    """CIDR ranges that can reach Aether's management API, which deploys applications and reports the cluster's status.
-    A public range needs HTTPS for that API. Default: none, so the CLI uses a tunnel."""
+    """CIDR ranges that can reach Aether's management API. A public range needs HTTPS for that API. Default: none, so
+    the CLI uses a tunnel."""
     manage_dns: bool = key(default=True)
     """Whether to create the DNS record for `cloud.domain` in this cloud."""
     data_volume_gib: int = key(20, number(1, 16384, "GiB"))

@@ -75,8 +75,8 @@ class StateConfig(Table):
     backend: str = key("local", choice(*BACKENDS))
     """Terraform state backend. `local` stores the state in a file next to the output directory."""
     stacks: Mapping[str, Mapping[str, Any]] = key({}, table_of(STACK_SETTINGS))
-    """Backend settings for individual stacks, such as `[cloud.state.stacks.aws-workload]`. Aether Infra passes these
-    settings to the backend unchanged."""
+    """Backend settings for individual stacks, such as `[cloud.state.stacks.aws-workload]`. They are passed on
+    unchanged."""
     settings: Mapping[str, Any] = field(factory=dict)
     """The settings of the backend."""
 

@@ -102,7 +102,7 @@ class DigitaloceanConfig(CloudSection):
     service_cidr: str = key("10.102.0.0/19", network(12, 22), compute="doks")
     """CIDR range for Kubernetes services."""
     vpc_id: str | None = key(None, UUID)
-    """ID of an existing VPC. Default: a new one is created."""
+    """ID of an existing VPC. Default: a new one."""
     droplet_size: str = key("s-4vcpu-8gb", DROPLET_SIZE)
     """Size of the nodes' Droplets."""
     system_droplet_size: str = key("s-2vcpu-4gb", DROPLET_SIZE, compute="doks")
@@ -119,14 +119,13 @@ class DigitaloceanConfig(CloudSection):
     registry_tier: RegistryTier = key("basic", needs="create_registry")
     """Subscription tier of the new registry."""
     create_registry: bool = key(default=True)
-    """Whether to create the registry. An account can have only one registry, so set this to `false` if your account
-    already has a registry."""
+    """Whether to create the registry. An account can have only one."""
     certificate_name: str | None = key(
         None, string(r"[A-Za-z0-9][\w.-]{0,254}", "the name of a certificate", "wildcard")
     )
     """Existing certificate for the load balancer. Default: a new one if `cloud.domain` is set, otherwise plain HTTP."""
     idle_timeout_seconds: int = key(60, number(30, 600, "seconds"))
-    """Idle timeout of the load balancer, which also limits how long the load balancer waits for a response."""
+    """Idle timeout of the load balancer, which also limits the wait for a response."""
     dns_zone: str | None = key(None, HOST_NAME, needs="cloud.domain manage_dns")
     """Domain in DigitalOcean DNS that contains `cloud.domain`. Default: looked up in the account."""
     load_balancer_nodes: int = key(1, number(1, 100))
@@ -160,7 +159,7 @@ class DigitaloceanConfig(CloudSection):
     """CIDR ranges that can reach the Kubernetes API. Default: none."""
     maintenance: MaintenanceConfig = key(compute="doks", needs="auto_upgrade")
     project_id: str | None = key(None, UUID)
-    """Existing project for the resources. Default: a new one is created."""
+    """Existing project for the resources. Default: a new one."""
 
     @property
     def response_timeout_seconds(self) -> int:

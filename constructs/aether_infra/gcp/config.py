@@ -189,7 +189,7 @@ class GcpConfig(CloudSection):
         ),
         needs="subnetwork pod_range service_range",
     )
-    """Existing network. Default: a new one is created."""
+    """Existing network. Default: a new one."""
     subnetwork: str | None = key(
         None,
         string(
@@ -232,7 +232,7 @@ class GcpConfig(CloudSection):
     )
     """Cloud KMS key in the same region for disks, the registry and Kubernetes Secrets. Default: Google-managed keys."""
     dns_zone: str | None = key(None, NAME, needs="cloud.domain manage_dns")
-    """Existing Cloud DNS zone for `cloud.domain`. Default: a new one is created."""
+    """Existing Cloud DNS zone for `cloud.domain`. Default: a new one."""
     certificate: str | None = key(None, NAME, configures=LOAD_BALANCER)
     """Existing SSL certificate for a public load balancer. An internal load balancer cannot serve HTTPS. Default: a new
     one if `cloud.domain` is set, otherwise plain HTTP."""
@@ -264,8 +264,8 @@ class GcpConfig(CloudSection):
     release_channel: ReleaseChannel = key("regular", compute="gke")
     """Release channel for automatic upgrades."""
     endpoint_public: bool = key(default=False, compute="gke")
-    """Whether the Kubernetes API has a public endpoint. Without a public endpoint, you must deploy the workload stack
-    from inside the network."""
+    """Whether the Kubernetes API has a public endpoint. Without one, deploy the workload stack from inside the
+    network."""
     authorized_cidrs: tuple[str, ...] = key(
         (), list_of(ipv4_network(), 0, MAX_AUTHORIZED_NETWORKS), compute="gke"
     )

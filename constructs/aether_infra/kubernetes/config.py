@@ -103,7 +103,7 @@ class KubernetesConfig(CloudSection):
     survives a zone outage."""
     single_host: bool = key(default=False)
     """Whether the core nodes may share one Kubernetes node, for a trial on kind, minikube or Docker Desktop. An image
-    that the Kubernetes node already has is not pulled again."""
+    that is already there is not pulled again."""
     node_selector: Mapping[str, str] = key({})
     """Node selector of the pods. Default: any Kubernetes node."""
     service_type: Literal["ClusterIP", "NodePort", "LoadBalancer"] = key("ClusterIP")
@@ -131,7 +131,7 @@ class KubernetesConfig(CloudSection):
     """Whether to deploy with permissions for only one existing namespace. The pods then have no priority class."""
     rollout_gate: bool = key(default=True)
     """Whether Terraform pauses an update while a core node is down, and reports an unfinished update as an error.
-    Disable the check only if the deploying principal lacks the permission `get` on pods and endpoints."""
+    Disable it only if the deploying principal cannot `get` pods and endpoints."""
 
     @property
     def follows_environment(self) -> bool:

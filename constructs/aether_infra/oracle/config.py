@@ -150,7 +150,7 @@ class OracleConfig(CloudSection):
     vcn_id: str | None = key(
         None, ocid("vcn"), needs="api_subnet_id node_subnet_id pod_subnet_id load_balancer_subnet_id"
     )
-    """OCID of an existing VCN. Default: a new one is created."""
+    """OCID of an existing VCN. Default: a new one."""
     api_subnet_id: str | None = key(None, ocid("subnet"), compute="oke", needs="vcn_id")
     """Subnet of the existing VCN for the Kubernetes API."""
     node_subnet_id: str | None = key(None, ocid("subnet"), needs="vcn_id")
@@ -183,7 +183,7 @@ class OracleConfig(CloudSection):
     kms_key_id: str | None = key(None, ocid("key"))
     """Vault key for Kubernetes Secrets and volumes. Default: Oracle-managed keys."""
     dns_zone_id: str | None = key(None, ocid("dns-zone"), needs="cloud.domain")
-    """Existing DNS zone for `cloud.domain`. Default: a new one is created."""
+    """Existing DNS zone for `cloud.domain`. Default: a new one."""
     certificate_id: str | None = key(None, ocid("certificate"), compute="vm")
     """Existing certificate for the load balancer. Default: plain HTTP."""
     tls_secret: str | None = key(
@@ -197,8 +197,8 @@ class OracleConfig(CloudSection):
     )
     """Kubernetes version. Default: the latest."""
     endpoint_public: bool = key(default=False, compute="oke")
-    """Whether the Kubernetes API has a public endpoint. Without a public endpoint, you must deploy the workload stack
-    from inside the network."""
+    """Whether the Kubernetes API has a public endpoint. Without one, deploy the workload stack from inside the
+    network."""
     authorized_cidrs: tuple[str, ...] = key((), list_of(network(), 0, MAX_SECURITY_RULES), compute="oke")
     """CIDR ranges that can reach the Kubernetes API. Default: only the VCN."""
     flow_logs: bool = key(default=True, unless="vcn_id")
