@@ -90,7 +90,7 @@ def _constraints(key: Key) -> str:
     elif not (key.deprecated or check is BOOLEAN or check.description == "a string"):
         text = re.sub(r'"([^"]*)"', r"`\1`", f" Must be {check.description}.")
     if key.compute:
-        text += f" Applies only if `compute` is {join_words(f'`{each}`' for each in key.compute)}."
+        text += f" Only on {join_words(f'`{each}`' for each in key.compute)}."
     return text
 
 
