@@ -6,7 +6,7 @@ import java.lang.instrument.Instrumentation;
  * The entry point of repairs.jar. Each option {@code -javaagent:repairs.jar=NAME:FILE} starts one of its agents, which
  * appends its report to that file.
  *
- * <p>The classes in this directory need only Java 17, so that an older JVM than Aether's can still report an error.
+ * <p>The classes in this directory need only Java 17, so that a JVM that is too old for Aether can still report an error.
  */
 public final class Agent {
     public static void premain(String argument, Instrumentation jvm) {

@@ -7,8 +7,8 @@ import java.util.concurrent.atomic.AtomicReference;
 /**
  * Keeps the counters of each method out of the history of metrics, on Aether 1.0.0-alpha.
  *
- * <p>A node keeps 7,200 snapshots of every node's metrics. Each has six entries for every method of every version that
- * was ever called, so a few releases fill the heap. No setting changes that.
+ * <p>A node keeps 7,200 snapshots of every node's metrics. Each snapshot has six entries for every method of every version
+ * that was ever called, so a few releases fill the heap. Aether has no setting for the history.
  *
  * <p>This agent changes no class. It reads private fields to find the collector, and calls one of its public setters.
  * It reports "loaded", and later "applied" or an error: see load-agent.sh.
@@ -21,7 +21,7 @@ final class MetricsAgent extends Thread {
         this.reportFile = reportFile;
     }
 
-    /** An exception from this method would end the JVM. */
+    /** Does the work on another thread, because an exception from this method would stop the JVM. */
     static void start(String reportFile) {
         var agent = new MetricsAgent(reportFile);
         Agent.report(reportFile, "loaded");
@@ -42,7 +42,7 @@ final class MetricsAgent extends Thread {
         }
     }
 
-    /** The node publishes its invoker once it has connected all of its parts. */
+    /** Waits for the slice invoker, which Aether publishes once it has connected all components of the node. */
     private static Object awaitInvoker() throws Exception {
         Field field = load(AETHER + "slice.SliceRuntimeHolder").getField("INVOKER_REF");
         field.setAccessible(true);
@@ -53,7 +53,7 @@ final class MetricsAgent extends Thread {
         return invoker.get();
     }
 
-    /** The collector receives the pings through a method reference, whose only field is its target. */
+    /** Finds the collector among the receivers of metrics pings. A receiver is a method reference with its target in `arg$1`. */
     private static Object findCollector(Object invoker, Class<?> type) throws Exception {
         Object router = read(read(read(invoker, "network"), "router"), "delegate");
         var routes = (Map<?, ?>) read(router, "routingTable");
@@ -66,7 +66,7 @@ final class MetricsAgent extends Thread {
         throw new IllegalStateException("no collector receives the pings");
     }
 
-    /** Does not initialize the class, which could deadlock with the node's main thread. */
+    /** Loads a class without initializing it, because the initialization could deadlock with the node's main thread. */
     private static Class<?> load(String name) throws ClassNotFoundException {
         return ClassLoader.getSystemClassLoader().loadClass(name);
     }

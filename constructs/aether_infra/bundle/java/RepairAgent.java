@@ -5,7 +5,7 @@ import java.util.List;
 /**
  * Repairs bugs of Aether 1.0.0-alpha while its classes load: see installer/Installer.java.
  *
- * <p>It reports "loaded", and then "applied" or an error. After an error it ends the JVM, so that Aether never runs
+ * <p>The agent reports "loaded", and then "applied" or an error. After an error, it stops the JVM, so that Aether never runs
  * with only some of the repairs. load-repairs.sh reads the report.
  */
 final class RepairAgent {

@@ -6,12 +6,12 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
 
 /**
- * Lets a node of Aether 1.0.0-alpha whose only peer is itself commit writes. Only workers and `dev` start this agent.
+ * Lets a single node of Aether 1.0.0-alpha commit writes without any peer. Only workers and `dev` start this agent.
  *
  * <p>Such a node has a quorum of one. But it counts votes only when a message arrives, and announces the quorum only
  * when a peer connects. This agent closes the cluster port, hands the node its own votes, and announces the quorum.
  *
- * <p>It reports "loaded", and later "applied" or an error: see isolate-node.sh.
+ * <p>The agent reports "loaded", and later "applied" or an error: see isolate-node.sh.
  */
 final class StandaloneAgent extends Thread implements InvocationHandler {
     private static final String CONSENSUS = "org.pragmatica.consensus.";
@@ -24,7 +24,7 @@ final class StandaloneAgent extends Thread implements InvocationHandler {
         this.reportFile = reportFile;
     }
 
-    /** An exception from this method would end the JVM. */
+    /** Does the work on another thread, because an exception from this method would stop the JVM. */
     static void start(String reportFile) {
         var agent = new StandaloneAgent(reportFile);
         Agent.report(reportFile, "loaded");
@@ -37,7 +37,7 @@ final class StandaloneAgent extends Thread implements InvocationHandler {
         try {
             Object node = read(read(awaitInvoker(), "deploymentManager"), "clusterNode");
             if (!call(call(node, "topologyManager"), "clusterSize").equals(1)) {
-                // A custom command has named the core nodes. This process must not vote with them.
+                // A custom command has passed the core nodes as peers. A worker must not vote with them.
                 System.err.println("Error: a standalone worker must take its peers from CLUSTER_PEERS");
                 Runtime.getRuntime().halt(1);
             }
@@ -49,7 +49,7 @@ final class StandaloneAgent extends Thread implements InvocationHandler {
         }
     }
 
-    /** Replaces the network of the consensus engine. The last argument of `send` and `broadcast` is the message. */
+    /** Acts as the consensus engine's network, and routes the node's messages back to it. A message is the last argument. */
     @Override
     public Object invoke(Object proxy, Method method, Object[] arguments) throws ReflectiveOperationException {
         if (method.getName().equals("connectedNodeCount")) {
@@ -62,7 +62,7 @@ final class StandaloneAgent extends Thread implements InvocationHandler {
         return null;
     }
 
-    /** The node publishes its invoker once it has connected all of its parts. */
+    /** Waits for the slice invoker, which Aether publishes once it has connected all components of the node. */
     private static Object awaitInvoker() throws Exception {
         Field field = find(load("org.pragmatica.aether.slice.SliceRuntimeHolder"), "INVOKER_REF");
         var invoker = (AtomicReference<?>) field.get(null);
@@ -95,7 +95,7 @@ final class StandaloneAgent extends Thread implements InvocationHandler {
         route.invoke(router, added.invoke(null, self, List.of(self)));
     }
 
-    /** Does not initialize the class, which could deadlock with the node's main thread. */
+    /** Loads a class without initializing it, because the initialization could deadlock with the node's main thread. */
     private static Class<?> load(String name) throws ClassNotFoundException {
         return ClassLoader.getSystemClassLoader().loadClass(name);
     }

@@ -8,16 +8,16 @@ import repairs.migrations.MigrationRepairs;
 import repairs.service.ServiceRepairs;
 import repairs.web.WebRepairs;
 
-/** Installs all repairs, or none. It has its own directory because it is compiled after the others. */
+/** Installs all repairs, or none. This class has its own directory because it must be compiled after all other classes. */
 public final class Installer {
     public static List<String> installAll(Instrumentation jvm) {
         return install(jvm, _ -> true);
     }
 
     /**
-     * Prepares every change before the first takes effect, so an exception leaves Aether as it is.
+     * Prepares all changes before any takes effect, so an exception leaves Aether unchanged.
      *
-     * @param isWanted selects repairs by their names, for the controls of the tests
+     * @param isWanted selects repairs by name, so that a test can reproduce a bug without its repair
      * @return the warnings for the agent's report
      */
     static List<String> install(Instrumentation jvm, Predicate<String> isWanted) {

@@ -8,27 +8,27 @@ import java.util.function.Predicate;
 import org.pragmatica.aether.deployment.schema.ParsedMigration;
 
 /**
- * Finds a datasource's history among those of its database. Aether creates one wherever the search_path begins.
+ * Finds a datasource's history table among all in its database. Aether creates one in the first schema of the search_path.
  *
- * <p>A script can change a user's default search_path, so a comment on the table says whose history it is. Where the
- * client sets the path, as currentSchema does, it selects a schema on purpose, and only that path counts.
+ * <p>A script can change a user's default search_path, so a comment on the table names the user whose history it is. A
+ * client that sets the path, as with currentSchema, selects a schema on purpose, so only the tables on that path count.
  */
 final class Histories {
-    /** How a table is related to the connection. */
+    /** Why a history table may belong to this connection. */
     private enum Tie {
-        /** It is in the first schema of the path. It may belong to the user whom this one has replaced. */
+        /** The table is in the first schema of the path. Its owner may be an earlier user of the datasource. */
         FIRST,
-        /** Its comment names this user's default path. */
+        /** The table's comment names this user's default path. */
         MARKED,
-        /** It is further down the path, and the user owns it. */
+        /** The table is in a later schema of the path, and the user owns it. */
         ON_PATH,
-        /** The user owns it, and has a default path that was changed, perhaps before the table got a comment. */
+        /** The user owns the table, and the user's default path was changed, perhaps before the table got its comment. */
         OFF_PATH,
     }
 
     private record Candidate(History history, Tie tie, String markStatement) {}
 
-    /** A superuser has the rights of every owner, so only its own tables count. A user's own comment stays. */
+    /** Lists the history tables. A superuser counts only as the owner of its own tables. A comment that a user wrote is kept. */
     private static final String LIST = """
         WITH client AS (
             SELECT is_default, source <> 'default' AS is_changed, prefix, prefix || CASE WHEN is_default
@@ -62,7 +62,7 @@ final class Histories {
         this.own = own;
     }
 
-    /** Also writes the comment, if there is exactly one history. */
+    /** Finds the datasource's histories. If there is exactly one, it also gets the comment that names its user. */
     static Histories find(Session session, List<ParsedMigration> scripts) {
         List<Candidate> candidates = new ArrayList<>();
         for (List<String> row : session.query(LIST, "oid", "name", "tie", "mark")) {
@@ -77,14 +77,14 @@ final class Histories {
         return new Histories(own.stream().map(Candidate::history).toList());
     }
 
-    /** Applications can share a user and a part of their path, so the scripts tell their histories apart. */
+    /** Selects the histories that list these scripts, because several applications can share a user and a part of their path. */
     private static List<Candidate> choose(List<Candidate> all, List<ParsedMigration> scripts) {
         Predicate<Candidate> listsAny = each -> scripts.stream().anyMatch(each.history::lists);
         Predicate<Candidate> contradicts = each -> scripts.stream().anyMatch(each.history::contradicts);
         Predicate<Candidate> isUnused = each -> each.tie != Tie.OFF_PATH && each.history.rows().isEmpty();
         List<Candidate> near = filter(all, each -> each.tie != Tie.OFF_PATH);
         for (List<Candidate> reach : List.of(near, all)) {
-            // The second case is that of an edited script, which must fail and not start a new history.
+            // The second predicate matches the history of an edited script, which must fail instead of starting a new history.
             for (Predicate<Candidate> fits : List.of(listsAny.and(contradicts.negate()), listsAny)) {
                 if (reach.stream().anyMatch(fits)) {
                     return filter(reach, fits.or(isUnused));
@@ -98,7 +98,7 @@ final class Histories {
         return candidates.stream().filter(isWanted).toList();
     }
 
-    /** The scripts that have not run. Throws if any of them cannot be recorded. */
+    /** Returns the scripts that have not run. Throws if a script conflicts with a history, or if histories need merging. */
     List<ParsedMigration> listPending(List<ParsedMigration> scripts) {
         Map<String, History.Row> taken = new HashMap<>();
         own.reversed().forEach(each -> taken.putAll(each.rows()));
@@ -118,7 +118,7 @@ final class Histories {
         return pending;
     }
 
-    /** The table for the next record, which this creates if there is none. */
+    /** Returns the history table for the next record, and creates the table if there is none. */
     History open(Session session, List<ParsedMigration> scripts) {
         if (!own.isEmpty()) {
             return own.getFirst();

@@ -24,7 +24,7 @@ record History(String oid, String name, Map<String, Row> rows) {
             return new Row(script.entry().filename(), script.description(), Long.toString(script.entry().checksum()));
         }
 
-        /** A versioned script can be renamed, but a repeatable one is known by its description. */
+        /** Compares the checksums. A versioned script may be renamed, but a repeatable script must keep its description. */
         boolean matches(ParsedMigration other) {
             return checksum.equals(of(other).checksum)
                 && (other.type() == MigrationType.VERSIONED || description.equals(other.description()));
@@ -48,12 +48,12 @@ record History(String oid, String name, Map<String, Row> rows) {
         return rows.containsKey(keyOf(script)) && rows.get(keyOf(script)).matches(script);
     }
 
-    /** Whether it has another script in the place of this one. */
+    /** Whether the history lists a different script with the same type and version. */
     boolean contradicts(ParsedMigration script) {
         return rows.containsKey(keyOf(script)) && !lists(script);
     }
 
-    /** The script may have moved the table, or renamed its schema. */
+    /** Records a script that has run. The table is found by its OID, since the script may have moved it or renamed its schema. */
     void record(Session session, ParsedMigration script, String nodeId, int millis) {
         var names = session.query("SELECT oid::regclass::text AS name FROM pg_catalog.pg_class WHERE oid = " + oid + "::oid", "name");
         if (names.isEmpty()) {

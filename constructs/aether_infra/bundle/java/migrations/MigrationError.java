@@ -1,6 +1,6 @@
 package repairs.migrations;
 
-/** Ends a run of migrations. The leader logs its message. */
+/** Aborts a run of migrations. The leader logs the message. */
 @SuppressWarnings("serial")
 final class MigrationError extends RuntimeException {
     MigrationError(String message) {

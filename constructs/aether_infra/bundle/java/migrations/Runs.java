@@ -18,20 +18,20 @@ import org.pragmatica.lang.Promise;
 import org.pragmatica.lang.Result;
 
 /**
- * Carries out a release's request for migrations, also if the leader is lost or is still busy with an earlier one.
+ * Runs the migrations that a release requests, even if the leader is lost or is still busy with an earlier request.
  *
- * <p>Aether's lock outlives a killed leader by five minutes, in which it drops requests and starts no slice. With
- * PostgreSQL, {@link Scripts} takes a lock that ends with its connection, so Aether's is ignored.
+ * <p>Aether's lock outlives a killed leader by five minutes, during which Aether drops requests and starts no slice. With
+ * PostgreSQL, {@link Scripts} takes a lock that ends with its connection, so Aether's lock is ignored.
  */
 public final class Runs {
-    /** When a finished run looks for the waiting request. It may need a while to release its locks. */
+    /** The delays after which a finished run tries to start the waiting request. The run may need a while to free its locks. */
     private static final int[] RETRY_SECONDS = {2, 10, 30};
 
     public static boolean isLockHeld(SchemaOrchestratorServiceInstance service, SchemaMigrationLockKey key) {
         return !isPostgres(key.datasourceName()) && service.isLockHeld(key);
     }
 
-    /** A new leader repeats what this adds to the list. */
+    /** Adds a datasource with unfinished migrations to the list of those that a new leader migrates again. */
     public static void collectStalled(Active leader, SchemaVersionValue request, List<String> datasources) {
         boolean isUnfinished = request.status() == SchemaStatus.PENDING || request.status() == SchemaStatus.MIGRATING;
         if (isUnfinished && isPostgres(request.datasourceName())) {
@@ -41,7 +41,7 @@ public final class Runs {
         }
     }
 
-    /** Aether drops a request that arrives during a run, and the result of that run would then pass for its own. */
+    /** Keeps a run from overwriting the status of a newer request, and then starts that request. Aether would drop it. */
     public static Promise<?> updateStatus(
         SchemaOrchestratorServiceInstance service, String datasource, SchemaVersionValue request, SchemaStatus status
     ) {

@@ -50,7 +50,7 @@ public final class Scripts {
         }).flatMap(result -> result);
     }
 
-    /** The versioned scripts by number, and then the repeatable ones. Aether runs neither baselines nor undo scripts. */
+    /** Returns the versioned scripts by number, and then the repeatable ones. Aether runs neither baselines nor undo scripts. */
     private static List<ParsedMigration> parse(List<MigrationEntry> files) {
         List<ParsedMigration> scripts = new ArrayList<>();
         for (MigrationEntry file : files) {
@@ -80,7 +80,7 @@ public final class Scripts {
         return SchemaResult.schemaResult(count, version, since(startedAt).toMillis());
     }
 
-    /** It polls for the lock, because a statement that waits would run into the driver's timeout. */
+    /** Applies one script. The lock is polled, because a statement that waits for it would exceed the driver's timeout. */
     private Outcome apply(ParsedMigration script) throws InterruptedException {
         Statements statements = Statements.parse(script.entry().sql());
         for (long startedAt = System.nanoTime(); since(startedAt).compareTo(LOCK_WAIT) < 0; Thread.sleep(LOCK_POLL)) {
@@ -97,7 +97,7 @@ public final class Scripts {
         if (!session.tryLock()) {
             return Outcome.LOCKED_OUT;
         }
-        // Above READ COMMITTED, this can miss the newest record. The primary key then rolls the script back.
+        // Above READ COMMITTED, this query can miss the newest record. A duplicate key then rolls the script back.
         Histories histories = Histories.find(session, scripts);
         if (!histories.listPending(scripts).contains(script)) {
             return Outcome.APPLIED_BY_ANOTHER;

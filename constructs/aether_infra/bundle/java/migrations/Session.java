@@ -10,13 +10,13 @@ import org.pragmatica.lang.utils.Causes;
 
 /** The connection of one transaction, with either driver. Each method blocks, and throws a MigrationError if it fails. */
 final class Session {
-    /** The settings that the pool or a proxy has made. Those of the transaction cannot be set after a query. */
+    /** Reads the settings that the pool or a proxy has made, except the transaction's, which cannot be set after a query. */
     private static final String READ_SETTINGS = """
         SELECT name, setting FROM pg_catalog.pg_settings WHERE source = 'session' AND name NOT LIKE 'transaction%'
         UNION ALL SELECT 'role', current_setting('role')""";
     /**
-     * What DISCARD ALL does, which cannot run in a transaction. After the commit, a proxy may have given the session to
-     * another client. Deferred triggers run first, with the script's settings. The driver's own statements stay prepared.
+     * Replaces DISCARD ALL, which cannot run in a transaction. After the commit, a proxy may already have reassigned the
+     * session. Deferred triggers run first, with the script's settings. The driver's own statements stay prepared.
      */
     private static final String RESET = """
         DO $$ DECLARE prepared text; BEGIN
@@ -33,9 +33,9 @@ final class Session {
                 EXECUTE format('DEALLOCATE %I', prepared);
             END LOOP;
         END $$""";
-    /** The server would otherwise keep the locks of a node whose host is lost, until TCP gives up. */
+    /** Without this timeout, the server would keep the locks of a node whose host is lost until the TCP connection times out. */
     private static final String LIMIT_IDLE_TIME = "SET LOCAL idle_in_transaction_session_timeout = '60s'";
-    /** The key is "aether" in ASCII. It is the same for the whole database, because the history may not exist yet. */
+    /** The key is "aether" in ASCII. One lock covers the whole database, because the history table may not exist yet. */
     private static final String LOCK = "SELECT pg_try_advisory_xact_lock(x'616574686572'::bigint)::text AS is_locked";
 
     private final SqlConnector transaction;
@@ -45,7 +45,7 @@ final class Session {
         this.transaction = transaction;
     }
 
-    /** Commits unless the work throws. The callback has a thread of its own: see service/Transaction.java. */
+    /** Runs the work in a transaction, and commits unless it throws. The work may block: see service/Transaction.java. */
     static <T> T transact(SqlConnector connector, Function<Session, T> work) {
         return await(connector.transactional(transaction -> {
             try {
@@ -60,13 +60,13 @@ final class Session {
         await(transaction.update(sql, parameters));
     }
 
-    /** The columns must be text. */
+    /** Returns the named columns of each row. The columns must have the type text. */
     List<List<String>> query(String sql, String... columns) {
         return await(transaction.queryList(
             sql, row -> Result.success(Arrays.stream(columns).map(each -> row.getString(each).unwrap()).toList())));
     }
 
-    /** Takes the lock of all migrations until the transaction ends, unless another one has it. */
+    /** Takes the migration lock until the transaction ends. Returns false if another transaction holds it. */
     boolean tryLock() {
         settings = query(READ_SETTINGS, "name", "setting");
         run(LIMIT_IDLE_TIME);

@@ -7,15 +7,15 @@ import java.util.regex.Pattern;
 import repairs.service.Sql;
 
 /**
- * The statements of a script, in the form that either connector passes on unchanged.
+ * The statements of a script, in a form that both drivers send to the server unchanged.
  *
- * <p>A last COMMIT is left out, so that the record is part of the transaction. `app deploy` rejects any other one in a
- * new script (bug_checks/script_checks.py). A script from a backup can have one, and may depend on it, so it stays.
+ * <p>A final COMMIT is dropped, so that the history's record is part of the transaction. Any other COMMIT stays, because a
+ * script from a backup may depend on it. `app deploy` rejects it in a new script (bug_checks/script_checks.py).
  *
- * @param opening those that set the transaction's isolation level, which must precede every query
+ * @param opening the statements that set the transaction's isolation level, which must precede every query
  */
 public record Statements(List<String> opening, List<String> body) {
-    /** These match the outline of a statement. */
+    /** These patterns match a statement's `outline`. */
     private static final Pattern MODE = Pattern.compile("(begin|start|set( local| session)? transaction)( .*)? isolation .*");
     private static final Pattern SETTING = Pattern.compile("(begin|start|set)( .*)?");
     private static final Pattern COMMIT = Pattern.compile("(commit|end)( work| transaction)?( and( no)? chain)?");
@@ -63,7 +63,7 @@ public record Statements(List<String> opening, List<String> body) {
             } else if (token.equalsIgnoreCase("atomic") && previous.equalsIgnoreCase("begin")) {
                 isInBody = true;
             } else if (token.equalsIgnoreCase("end") && (previous.equals(";") || previous.equalsIgnoreCase("atomic"))) {
-                // The END of a CASE never stands where a statement could begin.
+                // This END closes the body, because the END of a CASE never appears where a statement could begin.
                 isInBody = false;
             }
             if (token.equals(";") && parentheses == 0 && !isInBody) {
@@ -83,7 +83,7 @@ public record Statements(List<String> opening, List<String> body) {
         return statements;
     }
 
-    /** A script has no placeholders. JDBC misses the end of an escape string that has both ways to write a quote. */
+    /** Escapes "?", because a script has no placeholders, and rewrites \' in E'...', because JDBC misreads a mix of \' and ''. */
     private static String escape(String token) {
         if (token.startsWith("E'") || token.startsWith("e'")) {
             return token.replace("\\\\", "\\134").replace("\\'", "''");
@@ -91,7 +91,7 @@ public record Statements(List<String> opening, List<String> body) {
         return token.equals("?") ? "??" : token;
     }
 
-    /** A comment counts as white space. One without an end is only its first two characters. */
+    /** Whether a token is white space or a complete comment. The token of an unterminated comment is only its opening mark. */
     private static boolean isSpace(String token) {
         return token.trim().isEmpty() || token.startsWith("--") || token.endsWith("*/");
     }

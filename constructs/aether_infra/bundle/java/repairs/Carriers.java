@@ -11,18 +11,18 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Starts the carrier threads before the node, and keeps them. Java has no setting for either.
+ * Starts all carrier threads before the node starts, and keeps them alive. Java has no setting for either.
  *
- * <p>Otherwise, whoever starts a virtual thread may have to start a carrier too, which takes many seconds under
+ * <p>Otherwise, a thread that starts a virtual thread may have to start a carrier too, which takes many seconds under
  * overload. Aether's consensus thread starts a virtual thread after a write, and applies no other write meanwhile.
  */
 final class Carriers {
     private static final long START_SECONDS = 10;
-    /** The pool adds the current time to this. */
+    /** The pool adds the current time to this value, so Long.MAX_VALUE would overflow. */
     private static final long KEEP_ALIVE_MILLIS = Long.MAX_VALUE / 2;
-    /** Under a PID limit, so many remain for Aether's other threads, those of the applications, and the supervisor. */
+    /** Under a PID limit, this many threads stay available for the rest of Aether, the applications and the supervisor. */
     private static final int RESERVED_THREADS = 128;
-    /** Aether's own default. */
+    /** Aether's default number of carriers. */
     private static final int MIN_CARRIERS = 8;
 
     private final ForkJoinPool pool;
@@ -34,7 +34,7 @@ final class Carriers {
         this.pool = pool;
     }
 
-    /** A JDK with other private fields, or a PID limit, costs only this repair. */
+    /** Only warns if the JDK has other private fields, or if a PID limit is too low. The other repairs still apply. */
     static void install(Instrumentation jvm, List<String> report) {
         try {
             var pool = (ForkJoinPool) open(jvm, Class.forName("java.lang.VirtualThread"), "DEFAULT_SCHEDULER").get(null);
@@ -60,7 +60,7 @@ final class Carriers {
             reserveThreads();
             fill();
         } catch (OutOfMemoryError error) {
-            // The carriers end once they are idle. Those that start on demand must leave the reserve, too.
+            // Idle carriers exit again. The lower maximum keeps later carriers from using up the reserved threads.
             keepAlive.setLong(pool, usualKeepAlive);
             pool.setParallelism(Math.min(wanted, Math.max(count, MIN_CARRIERS)));
             throw new IllegalStateException("only " + count + " of " + wanted + " can start, probably because of a PID limit");
@@ -79,7 +79,7 @@ final class Carriers {
         }
     }
 
-    /** Each task occupies its carrier until the end, so the next task needs a new one. */
+    /** Starts all carriers. Each task blocks its carrier until all have started, so the next task needs a new carrier. */
     private void fill() throws InterruptedException {
         var started = new Semaphore(0);
         long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(START_SECONDS);

@@ -15,7 +15,7 @@ import java.util.Map;
 /** Reads and changes the class files of the class path without loading them, and later hands them to the JVM. */
 final class ClassFiles implements ClassFileTransformer {
     private final ClassLoader classPath = ClassLoader.getSystemClassLoader();
-    /** The default resolver would load classes. */
+    /** This resolver parses class files. The default resolver would load the classes, which could then no longer be changed. */
     private final ClassFile format =
         ClassFile.of(ClassFile.ClassHierarchyResolverOption.of(ClassHierarchyResolver.ofResourceParsing(classPath)));
     private final Map<String, byte[]> changed = new HashMap<>();

@@ -14,7 +14,7 @@ import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * Connects only nodes that have the same secret. Aether accepts any process that names its public protocol.
+ * Connects only nodes that have the same secret. Aether accepts any process that offers its publicly known protocol name.
  *
  * <p>The name of the protocol (ALPN) is derived from the secret, so the TLS handshake fails before any message is read.
  */
@@ -22,7 +22,7 @@ public final class ClusterPort {
     private static final String PUBLIC_PROTOCOL = "aether-cluster/1";
     /** While this file exists, new connections may also use the public protocol: see guard-port.sh. */
     private static final Path OPEN = Path.of(System.getProperty("aether-infra.open-port", "/tmp/health/open-port"));
-    /** A node without a secret, such as that of `dev`, admits no other process. */
+    /** A node without a secret, as under `dev`, uses this random secret, so that no other process can connect. */
     private static final String UNKNOWN_SECRET = UUID.randomUUID().toString();
     private static final Map<QuicSslContext, QuicSslContext> OPEN_CONTEXTS = new ConcurrentHashMap<>();
 

@@ -21,18 +21,18 @@ import org.pragmatica.http.server.ResponseWriter;
 import org.pragmatica.lang.Promise;
 
 /**
- * Moves clients to other nodes before this one stops serving. The supervisor's drain-node.sh describes the two files.
+ * Moves clients to other nodes before this node stops serving. drain-node.sh describes the files `draining` and `drained`.
  *
- * <p>Aether never ends a connection, and stops its slices seconds before its application port.
+ * <p>Aether never closes a connection, and stops its slices seconds before it closes its application port.
  */
 public final class Drain {
     private static final String DIRECTORY = System.getProperty("aether-infra.drain", "/tmp");
     private static final String NODE_PORT_CHECK = "/health/";
     private static final long POLL_NANOS = 200_000_000;
-    /** Less than the supervisor's shortest time between SIGTERM and SIGKILL. */
+    /** How long a stop waits for unfinished requests. The supervisor always leaves more time between SIGTERM and SIGKILL. */
     private static final long LAST_REQUESTS_NANOS = 5_000_000_000L;
 
-    /** The number of unfinished requests of each connection to the application port. Only its event loop changes it. */
+    /** The number of unfinished requests on each connection to the application port. Only its event loop changes a count. */
     private static final Map<Channel, Integer> REQUESTS = new ConcurrentHashMap<>();
     private static volatile Channel listener;
     private static volatile boolean isDraining;
@@ -60,7 +60,7 @@ public final class Drain {
         }
     }
 
-    /** A client that has pipelined further requests gets their responses first. */
+    /** Sends a response. During a drain or a stop, the connection then closes unless another of its requests is running. */
     public static ChannelFuture respond(ChannelHandlerContext context, Object response) {
         Channel connection = context.channel();
         boolean isLast = (isDraining || isStopping) && REQUESTS.getOrDefault(connection, 0) == 1;
@@ -88,7 +88,7 @@ public final class Drain {
         return node.stop();
     }
 
-    /** Closes idle connections only once for each drain, because a request may be on its way. */
+    /** Polls the supervisor's files. Idle connections are closed only once per drain, because a request may be in transit. */
     private static void followSupervisor() {
         boolean wasDrained = false;
         while (true) {

@@ -7,7 +7,7 @@ import org.pragmatica.messaging.MessageRouter;
 /**
  * Lets a stopping node reject a forwarded request, so that its sender tries another node at once.
  *
- * <p>Aether ignores all messages for the seconds between the stop of its slices and the end of its connections.
+ * <p>Aether ignores all messages during the seconds after it has stopped its slices and before it closes its connections.
  */
 public final class Forwarding {
     private static volatile Object stoppedRouter;

@@ -6,9 +6,9 @@ import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 
-/** Aether writes a new file whenever it reads a JAR, 26 times in a release of two slices. On a VM, /tmp is in memory. */
+/** Saves space in /tmp, which is RAM on a VM. Aether writes a file for each read of a JAR: 26 in a release of two slices. */
 public final class JarLinks {
-    /** Replaces the new file by a hard link to an equal one. It keeps its own name: see clean-tmp.sh. */
+    /** Replaces the new file with a hard link to an identical file. The path stays the same: see clean-tmp.sh. */
     public static synchronized URI share(Path written) {
         File file = written.toFile();
         for (File other : file.getParentFile().listFiles()) {

@@ -17,8 +17,8 @@ import java.util.Set;
 import java.util.stream.Stream;
 
 /**
- * Checks that Aether has every class, field and method that a class of hooks uses, and makes them public.
- * It follows references to our other classes.
+ * Checks that Aether has every class, field and method that a class of hooks uses, and makes them public. The check includes
+ * every class of the repairs that the hooks refer to.
  *
  * <p>The hooks are compiled against declarations.txt. The JVM would notice a difference only when a hook runs.
  */

@@ -6,11 +6,11 @@ import java.net.URL;
 import java.net.URLConnection;
 
 /**
- * Aether reads a slice's dependencies through a class loader that it never closes. The JDK's cache then keeps the JAR
- * open, and its directory in the heap: about 1 MB for a JAR with ordinary libraries.
+ * Reads a resource without leaving its JAR open. Aether reads a slice's dependencies through a class loader that it never
+ * closes, so the JDK's cache keeps the JAR open and its directory in the heap: about 1 MB with ordinary libraries.
  */
 public final class Loaders {
-    /** Like getResourceAsStream, but without that cache. */
+    /** Works like getResourceAsStream, but bypasses the JDK's cache of open JARs. */
     public static InputStream readUncached(ClassLoader loader, String name) {
         URL resource = loader.getResource(name);
         if (resource == null) {

@@ -14,7 +14,7 @@ import org.pragmatica.lang.Option;
 import org.pragmatica.lang.Promise;
 import org.pragmatica.lang.Result;
 
-/** Keeps a call between slices on its node. Aether calls all nodes in turn, including one that is stopping or dead. */
+/** Keeps a call between slices on the caller's node. Aether calls all nodes round-robin, even a node that is stopping or dead. */
 public final class LocalCalls {
     /** Prefers this node's running instance, then another node's, and then one that has just stopped on this node. */
     public static Option<Endpoint> selectEndpoint(
@@ -30,7 +30,7 @@ public final class LocalCalls {
         return Option.some(new Endpoint(slice, method, 0, invoker.self));
     }
 
-    /** Adds the timeout and the metrics of a call from another node. A standalone worker's calls never had them. */
+    /** Gives a local call the same timeout and metrics as a remote call. On a standalone worker, the call stays unchanged. */
     public static Promise<Object> invoke(SliceInvokerImpl invoker, SliceBridge target, MethodName method, Object request) {
         if (invoker.network instanceof QuicClusterNetwork network && network.topologyManager.clusterSize() == 1) {
             return invoker.invokeViaBridge(target, method, request);

@@ -15,13 +15,13 @@ import org.pragmatica.lang.Promise;
 /**
  * Runs a migration once, although consensus can deliver its request several times within a moment.
  *
- * <p>Aether rejects the second request, but then releases the lock of the first, so a third runs beside that.
- * Consensus can also repeat the write of MIGRATING after that of COMPLETED, and Aether then starts no slice again.
+ * <p>Aether rejects the second request, but then frees the first request's lock, so a third request runs concurrently.
+ * Consensus can also repeat the write of MIGRATING after COMPLETED, and Aether then no longer starts any slice.
  */
 public final class Migrations {
-    /** A run can hang. The CLI repeats its request after 30 s, which must still release the lock. */
+    /** How long repeated requests share a run. If a run hangs, the CLI's retry after 30 s must reach Aether to free the lock. */
     private static final long SHARED_NANOS = 25_000_000_000L;
-    /** When a finished run reads its status again. */
+    /** The delays after which a finished run checks that its status has not returned to MIGRATING. */
     private static final int[] CHECK_SECONDS = {2, 10, 30};
     private static final Map<String, Promise<?>> RUNS = new HashMap<>();
     private static final Map<String, Long> STARTS = new HashMap<>();
@@ -48,7 +48,7 @@ public final class Migrations {
         return Promise.unitPromise();
     }
 
-    /** A later run has written its status later, and that of another release names another artifact. */
+    /** Writes COMPLETED again if a repeated write has undone it. The status of a later run or of another release stays. */
     private static void restoreStatus(
         SchemaOrchestratorServiceInstance service, String datasource, SchemaVersionValue version, long finishedAt
     ) {

@@ -24,9 +24,9 @@ public final class Patcher {
     }
 
     /**
-     * Replaces each call of a method by a call of a hook, which is a static method in or below this package. Both are
-     * named as "Class.method". The hook gets the receiver if there is one, the arguments, and the caller if it has one
-     * more parameter.
+     * Replaces each call of a method with a call of a hook, which is a static method in or below this package. Both are
+     * named as "Class.method". The hook's parameters are the receiver (unless the method is static), the arguments, and
+     * optionally the calling object.
      */
     public void redirect(String target, String method, int expected, String hook) {
         String[] hookNames = hook.split("\\.");
@@ -54,7 +54,7 @@ public final class Patcher {
             (code, _) -> code.loadConstant(value));
     }
 
-    /** Creates an instance of a class in or below this package where the target creates one of its superclass. */
+    /** Makes the target instantiate the named class, which is in or below this package, instead of that class's superclass. */
     public void useSubclass(String target, String name) {
         ClassModel subclass = linker.link("repairs/" + name);
         var parent = subclass.superclass().orElseThrow();

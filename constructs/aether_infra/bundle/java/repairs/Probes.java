@@ -9,9 +9,9 @@ import org.pragmatica.swim.SwimError;
 import org.pragmatica.swim.SwimMessage;
 
 /**
- * Sends the failure detector's probes and responses from its own threads. Neither the lookup nor the send blocks.
+ * Sends the failure detector's probes and responses on its own threads. Neither the DNS lookup nor the send blocks.
  *
- * <p>Aether starts a virtual thread for each, which waits behind the requests. The other nodes then drop a busy node.
+ * <p>Aether starts a virtual thread for each message, which waits behind the requests. The peers then drop a busy node.
  */
 public final class Probes {
     public static Promise<?> send(NettySwimTransport transport, Channel channel, InetSocketAddress target, SwimMessage message) {

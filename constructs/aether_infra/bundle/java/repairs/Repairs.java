@@ -77,7 +77,7 @@ final class Repairs {
             patcher.redirect(DHT + "DHTRebalancer", "DHTConfig.isFullReplication", 1, "Transfers.skipsRebalancing");
             patcher.useSubclass(SERVER_STREAM, "StallTimeout");
             patcher.useSubclass(CLIENT_STREAM, "StallTimeout");
-            // All chunks of a JAR are sent at once, so these seconds limit the whole transfer.
+            // All chunks of a JAR are sent at once, so this timeout in seconds limits the whole transfer.
             patcher.replaceConstant(DHT + "DHTConfig", 10L, 60L);
         }
         // A message above this limit, such as a large state, closes the connection.

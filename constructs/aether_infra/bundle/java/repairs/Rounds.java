@@ -10,12 +10,12 @@ import org.pragmatica.consensus.rabia.RabiaProtocolMessage.Synchronous.VoteRound
 import org.pragmatica.consensus.rabia.RabiaProtocolMessage.Synchronous.VoteRound2;
 import org.pragmatica.consensus.rabia.StateValue;
 
-/** Lets a round of voting, which Aether calls a phase, end while a quorum runs. All of this runs on the engine's only thread. */
+/** Lets each round of voting (a "phase" in Aether) finish while a quorum is up. These hooks run on the engine's only thread. */
 public final class Rounds {
     /**
-     * Replaces `phases.get` in `checkPhaseStall`, which runs twice a second during a phase that does not end.
-     * Aether never repeats a vote for a node that has missed it.
-     * It also counts only when a message arrives, so a node that votes last overlooks that it has a quorum.
+     * Repeats this node's votes, and counts again. It replaces `phases.get` in `checkPhaseStall`, which runs twice a second
+     * during a stalled phase. Aether never repeats a vote for a node that has missed it. Aether also counts only when a
+     * message arrives, so a node that votes last does not notice that it has a quorum.
      */
     public static Object resume(Map<Object, PhaseData> phases, Object key, RabiaEngine engine) {
         PhaseData round = phases.get(key);
@@ -29,14 +29,14 @@ public final class Rounds {
         return round;
     }
 
-    /** A decision can overtake an earlier one. That one would return the node to a decided phase, in which it never votes. */
+    /** Ignores a decision that arrives late. It would return the node to a decided phase, in which the node never votes. */
     public static void advancePhase(RabiaEngine engine, Phase decided, StateValue value, boolean isLocked) {
         if (decided.value() >= engine.currentPhase.get().value()) {
             engine.advancePhase(decided, value, isLocked);
         }
     }
 
-    /** A receiver counts each sender once. Aether itself repeats the proposal until it has a quorum of them. */
+    /** This is safe, because a receiver counts each sender once. Aether repeats a proposal only until a quorum has proposed. */
     private static void repeatOwnMessages(RabiaEngine engine, Phase phase, PhaseData round) {
         if (round.getProposal(engine.self) instanceof Batch batch && round.hasQuorumProposals(engine.topologyManager.quorumSize())) {
             engine.network.broadcast(new Propose(engine.self, phase, batch));

@@ -8,15 +8,15 @@ import java.util.Queue;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Closes a connection that makes no progress, but not one that is busy with a JAR.
+ * Closes a connection that makes no progress, but not a connection that is busy transferring a JAR.
  *
- * <p>Aether closes a connection for good once any message has waited for 10 s. A timeout that is long enough for every
- * JAR would keep the connection to a dead peer for as long. All of this runs on the connection's event loop.
+ * <p>Aether closes a connection permanently once any message has waited for 10 s. A timeout that suffices for every JAR
+ * would keep the connection to a dead peer open for too long. All methods run on the connection's event loop.
  */
 public final class StallTimeout extends WriteTimeoutHandler {
     /** About as long as the failure detector takes to drop a dead peer. */
     private static final long STALL_SECONDS = 20;
-    /** Limits the queue for a peer that never catches up. It is twice the timeout of a transfer. */
+    /** Limits the queue for a peer that never catches up. The value is twice the timeout of a JAR's transfer. */
     private static final long MAX_WAIT_SECONDS = 120;
 
     private final Queue<Long> waitingSince = new ArrayDeque<>();

@@ -10,10 +10,10 @@ import org.pragmatica.lang.Option;
 /**
  * Keeps an instance running when a repeated write lists it as loading or activating again.
  *
- * <p>Aether leaves that state as it is, and restarts the instance after about five minutes.
+ * <p>Aether does not correct that state, and restarts the instance after about five minutes.
  */
 public final class StartedInstances {
-    /** The instance's node writes the true state again. */
+    /** Runs on the instance's node, and writes ACTIVE again if a running instance is listed as starting. */
     public static void observe(ActiveNodeDeploymentState node, SliceNodeKey instance, SliceState state) {
         if (isStarting(state) && runs(node, instance)) {
             node.transitionTo(instance, SliceState.ACTIVE).flatMap(_ -> node.publishEndpoints(instance));
@@ -22,7 +22,7 @@ public final class StartedInstances {
         }
     }
 
-    /** The leader may have applied the writes in another order. A node that lacks the instance unloads it instead. */
+    /** Activates a stuck instance, since the leader may have seen the writes out of order. A node that lacks it unloads it. */
     public static void reset(Active leader, SliceNodeKey instance, SliceState state) {
         if (isStarting(state)) {
             leader.transitionalStateTimestamps().remove(instance);

@@ -17,12 +17,12 @@ import org.pragmatica.consensus.rabia.RabiaProtocolMessage.Synchronous.VoteRound
 /**
  * Holds back proposals, votes and decisions until the node has copied the cluster's state.
  *
- * <p>Otherwise a decision activates the node without that state, and each proposal postpones the copy. To the other
- * nodes, a held message looks like a slow network. A phase is one round of voting. All of this runs on the engine's
- * only thread.
+ * <p>Otherwise a decision activates the node without that state, and each proposal postpones the copy. To the other nodes, a
+ * held message looks like a slow network. A phase is one round of voting. All methods run on the consensus engine's only
+ * thread.
  */
 public final class StateGate {
-    /** The engine forgets older phases, and copies the state again if a proposal is further ahead. */
+    /** The engine remembers this many phases, and copies the state again if a proposal is further ahead than that. */
     private static final int KNOWN_PHASES = 100;
     private static final int MAX_HELD_PHASES = 1000;
     private static final Map<RabiaEngine, StateGate> GATES = new ConcurrentHashMap<>();
@@ -79,7 +79,7 @@ public final class StateGate {
         }
     }
 
-    /** Messages far ahead of the copy come from a cluster that has since started again, and are dropped. */
+    /** Delivers the held messages. Those far ahead of the copied state predate a restart of the cluster, and are dropped. */
     private void release() {
         copiedPhase = currentPhase();
         while (!held.isEmpty() && held.firstKey() <= currentPhase() + KNOWN_PHASES) {
@@ -90,7 +90,7 @@ public final class StateGate {
         held.clear();
     }
 
-    /** The engine would apply a decision again if it does not know the phase, and would return to that phase. */
+    /** Skips an old decision. The engine would apply a decision again if it has forgotten the phase, and return to that phase. */
     private void applyIfNew(Decision decision) {
         if (decision.phase().value() < Math.max(copiedPhase, currentPhase() - KNOWN_PHASES)) {
             forgetPending(decision.value());
@@ -99,7 +99,7 @@ public final class StateGate {
         }
     }
 
-    /** The node must not propose a decided write again. Equal writes share a batch, which stays until the last is decided. */
+    /** Keeps the node from proposing a decided write again. Equal writes share a batch, which stays until the last is decided. */
     private void forgetPending(Batch decided) {
         engine.pendingBatches.values().removeIf(batch -> decided.correlationIds().contains(batch.correlationIds().getLast()));
     }

@@ -10,11 +10,11 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 
-/** Lets requests in progress finish their calls. Aether stops all slices of a version together, and forgets them at once. */
+/** Keeps a stopped slice callable for the requests in progress. Aether stops and forgets all slices of a version at once. */
 public final class StoppedSlices {
     private static final int GRACE_SECONDS = protocol.Protocol.REQUEST_GRACE_SECONDS;
     private static final Executor LATER = CompletableFuture.delayedExecutor(GRACE_SECONDS, TimeUnit.SECONDS, Thread::startVirtualThread);
-    /** A slice that resumes gets a new bridge, which equals its old one. */
+    /** The bridges of the stopped slices. They are compared by identity, because a restarted slice gets an equal bridge. */
     private static final Set<Object> BRIDGES = Collections.synchronizedSet(Collections.newSetFromMap(new IdentityHashMap<>()));
 
     public static boolean contains(Object bridge) {
@@ -34,7 +34,7 @@ public final class StoppedSlices {
         return stopped;
     }
 
-    /** A request may still need a class that the slice has not used before. */
+    /** Closes a class loader after the grace period, because a request in progress may still need to load a class. */
     public static void closeLater(URLClassLoader loader) {
         LATER.execute(() -> {
             try {

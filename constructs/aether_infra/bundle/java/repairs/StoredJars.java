@@ -7,13 +7,13 @@ import org.pragmatica.storage.BlockId;
 import org.pragmatica.storage.DefaultStorageInstance;
 import org.pragmatica.storage.StorageTier;
 
-/** Keeps each uploaded chunk of a JAR in the heap only once, and reports their size. Aether never frees one. */
+/** Keeps each uploaded chunk of a JAR in the heap only once, and reports the total size. Aether never frees a chunk. */
 public final class StoredJars {
     private static volatile MemoryStorageEngine replica;
 
     /**
-     * By default, the only tier above the node's replica is a cache of its own uploads in the same heap. That cache
-     * evicts nothing, and once it has 256 MiB, each upload hangs.
+     * Skips the cache of the node's own uploads, which by default is the only storage tier above the node's replica, and is
+     * in the same heap. That cache evicts nothing, and once it holds 256 MiB, every upload hangs.
      */
     public static Promise<?> skipCache(DefaultStorageInstance storage, BlockId id, byte[] chunk, StorageTier replicated) {
         return storage.tiers.size() == 2 ? Promise.unitPromise() : storage.promoteToCacheTiers(id, chunk, replicated);

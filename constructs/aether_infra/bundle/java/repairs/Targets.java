@@ -11,10 +11,10 @@ import org.pragmatica.cluster.state.kvstore.KVCommand;
 import org.pragmatica.lang.Option;
 
 /**
- * Undoes the write of a slice's target that arrives after the deletion of its blueprint.
+ * Undoes the write of a slice's target (its version and number of instances) that arrives after its blueprint was deleted.
  *
- * <p>On busy nodes, consensus can repeat such a write half a minute later. The leader would replace the new version with
- * the old one, and then ignore every other blueprint for that slice, because the deleted one still owns it.
+ * <p>On busy nodes, consensus can repeat such a write half a minute later. The leader would replace the new version with the
+ * old one, and then ignore every other blueprint for that slice, because the deleted blueprint still owns the slice.
  */
 public final class Targets {
     public static void change(Active leader, SliceTargetKey key, SliceTargetValue target) {
@@ -25,7 +25,7 @@ public final class Targets {
         }
     }
 
-    /** The write that makes a slice's target agree with what the leader runs. */
+    /** Returns the write that sets a slice's target to a version that the leader still runs, or else removes the target. */
     static KVCommand restore(Active leader, SliceTargetKey key) {
         for (Blueprint slice : leader.blueprints().values()) {
             if (key.artifactBase().matches(slice.artifact()) && !isDeleted(leader, slice.owner())) {

@@ -2,7 +2,7 @@ package repairs;
 
 import org.slf4j.Logger;
 
-/** Aether logs a line for each successful call between slices. Failures, and the traces of its API, stay as they are. */
+/** Logs successful calls between slices at DEBUG instead of INFO. Failures and the traces in Aether's API are unchanged. */
 public final class Traces {
     private static final boolean ARE_WANTED = Boolean.getBoolean("aether-infra.log-calls");
 

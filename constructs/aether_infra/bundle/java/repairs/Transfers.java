@@ -14,28 +14,28 @@ public final class Transfers {
     private static final int RECEIVE_BUFFER_BYTES = 4 << 20;
     private static final int SMALLEST_WINDOW_PACKETS = 2;
 
-    /** Aether downloads each chunk from every replica. The key is the hash of the content, so the own copy is as good. */
+    /** Prefers the local copy of a chunk, which is safe because the key is the content's hash. Aether queries every replica. */
     public static Promise<Option<byte[]>> readChunk(DHTClient client, byte[] key) {
         Promise<Option<byte[]>> own = ((DistributedDHTClient) client).node().getLocal(key);
         return own.flatMap(chunk -> chunk.isEmpty() ? client.get(key) : own);
     }
 
-    /** A transfer overflows the default buffer. Linux limits this request to `net.core.rmem_max`, and then doubles it. */
+    /** Enlarges the receive buffer, which a transfer overflows. Linux caps the size at `net.core.rmem_max`, then doubles it. */
     public static AbstractBootstrap configureSocket(AbstractBootstrap socket, ChannelHandler handler) {
         return socket.option(ChannelOption.SO_RCVBUF, RECEIVE_BUFFER_BYTES).handler(handler);
     }
 
-    /** A connection stalls for seconds once lost packets have shrunk its congestion window below the initial size. */
+    /** Starts with the smallest congestion window. A connection stalls for seconds if packet loss shrinks it below its start. */
     public static ChannelHandler buildCodec(QuicCodecBuilder builder) {
         return builder.initialCongestionWindowPackets(SMALLEST_WINDOW_PACKETS).build();
     }
 
-    /** Aether's queue drops its 101st message, even a vote. Messages wait in Netty's instead, which StallTimeout limits. */
+    /** Bypasses Aether's queue, which drops its 101st message, even a vote. StallTimeout limits Netty's queue instead. */
     public static boolean acceptsMessage(Object stream) {
         return true;
     }
 
-    /** Every stored JAR would enter that queue whenever a node leaves. The supervisors upload what their nodes lack. */
+    /** Keeps a node from sending all stored JARs whenever a peer leaves. Each supervisor uploads the JARs that its node lacks. */
     public static boolean skipsRebalancing(Object config) {
         return true;
     }

@@ -10,19 +10,19 @@ import protocol.Protocol;
 
 /** Limits a VIEWER key to the cluster's health and metrics. Aether lets it read everything, even settings and JARs. */
 public final class Viewers {
-    /** Events, traces and the status of a blueprint are missing because their errors can quote a secret. */
+    /** The paths that a VIEWER may read. Events, traces and a blueprint's status are omitted: their errors can quote a secret. */
     private static final Pattern READABLE = Pattern.compile("/api/(" + String.join("|",
         "status", "health", "nodes", "nodes/lifecycle", "node/lifecycle/[\\w-]+", "cluster/topology",
         "blueprints", "slices", "node/slices", "node/routes",
         "metrics", "metrics/(comprehensive|derived|history|prometheus|transport)", "node-metrics", "invocation-metrics") + ")");
-    /** The supervisors' key crosses the network with every probe, so it is a VIEWER too: see join-keys.sh. */
+    /** The supervisors may read every path. Their key is only a VIEWER, because every probe sends it: see join-keys.sh. */
     private static final String SUPERVISOR = "api-key:" + Protocol.NODE_KEY_NAME;
 
     public static Result<SecurityContext> authorize(
         ManagementServerImpl server, SecurityContext caller, RoutePermission permission, String method, String path) {
         boolean isReadable = READABLE.matcher(path).matches() || caller.principal().value().equals(SUPERVISOR);
         if (permission == RoutePermission.ALL_AUTHENTICATED && !isReadable) {
-            // Aether would record each denial as an event, which displaces those that the supervisor needs.
+            // This denial is not audited: Aether would record it as an event, and displace the events that the supervisor needs.
             return RoleEnforcer.enforce(caller, RoutePermission.OPERATOR_AND_ABOVE);
         }
         return server.enforceAndAuditDenial(caller, permission, method, path);

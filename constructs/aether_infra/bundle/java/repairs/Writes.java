@@ -14,10 +14,10 @@ import java.util.concurrent.ConcurrentNavigableMap;
 import org.pragmatica.consensus.rabia.Batch;
 
 /**
- * Keeps different writes apart, and confirms both of two equal ones.
+ * Gives different writes different ids, and confirms both writes if two are equal.
  *
- * <p>Consensus votes on a batch's id, which Aether takes from a hash code. The two removals of a stopping slice have the
- * same one. Only the node that submits a write computes its id, so other nodes need not have this repair.
+ * <p>Consensus votes on a batch's id, which Aether derives from a hash code. The two removals that a stopping slice writes
+ * have the same hash code. Only the submitting node computes the id, so the other nodes do not need this repair.
  */
 public final class Writes {
     public static String digest(List<?> commands) throws IOException, NoSuchAlgorithmException, ReflectiveOperationException {
@@ -26,12 +26,12 @@ public final class Writes {
         return HexFormat.of().formatHex(digest.digest());
     }
 
-    /** Aether replaces a pending batch by an equal one, and so forgets who waits for the first. */
+    /** Merges equal pending batches. Aether would replace the first batch, and never confirm it to its caller. */
     public static Object addPending(ConcurrentNavigableMap<Object, Batch> pending, Object id, Object batch) {
         return pending.merge(id, (Batch) batch, (old, added) -> old.commands().equals(added.commands()) ? old.mergeWith(added) : added);
     }
 
-    /** A record's own `toString` would not do: it omits the package, and a comma in a string looks like the next field. */
+    /** Serializes a value for the digest. A record's `toString` is ambiguous: it omits the package, and escapes no commas. */
     private static void describe(Object value, DataOutputStream output) throws IOException, ReflectiveOperationException {
         if (value instanceof Collection<?> items) {
             output.writeUTF("collection");

@@ -11,14 +11,14 @@ import org.pragmatica.postgres.net.Connectible;
 import org.pragmatica.postgres.net.Connection;
 import org.pragmatica.postgres.net.Transaction;
 
-/** Gives the connector behind async_url our pool, and returns the connection of each transaction and batch to it. */
+/** Makes the connector behind async_url use {@link Pool}, and returns the connection after each transaction and batch. */
 public final class AsyncDriver {
-    /** Aether's own pool has opened nothing yet. */
+    /** Replaces Aether's pool, which needs no closing because it has not opened a connection yet. */
     public static PgAsyncSqlConnector createConnector(DatabaseConnectorConfig config, Connectible unused) throws Exception {
         return PgAsyncSqlConnector.pgAsyncSqlConnector(config, new Pool(config));
     }
 
-    /** A statement of a migration may take as long as it needs. */
+    /** Creates the connector for migrations, whose statements have no timeout. */
     public static Promise<?> provisionForMigrations(ResourceFactory factory, Object config) {
         return factory.provision(config).map(connector -> {
             if (connector instanceof PgAsyncSqlConnector async && async.connectible instanceof Pool pool) {
@@ -40,19 +40,19 @@ public final class AsyncDriver {
         return work.withResult(_ -> connection.close());
     }
 
-    /** A batch nests a promise for each row, and a large one would overflow the stack. An observer gets a new thread. */
+    /** Continues on a new thread, through `onResult`. A batch nests a promise for each row, which could overflow the stack. */
     public static Promise<?> flatMap(Promise<Object> promise, Fn1<Promise<?>, Object> next) {
         Promise<?> detached = Promise.promise();
         promise.flatMap(next).onResult(detached::resolve);
         return detached;
     }
 
-    /** A rollback fails only on a lost connection, which has the same effect. Its error would replace the first one. */
+    /** Ignores a failed rollback, whose error would hide the first. Only a lost connection causes that, and it rolls back too. */
     public static Promise<?> rollBack(Transaction transaction) {
         return transaction.rollback().fold(_ -> Promise.unitPromise());
     }
 
-    /** The driver's transaction rolls back after an error, so the callback's next statement would commit on its own. */
+    /** Bypasses the driver's transaction object. It rolls back after an error, so the next statement would commit on its own. */
     public static Promise<?> query(Transaction transaction, String sql, Object[] parameters) {
         return transaction.getConnection().completeQuery(sql, parameters);
     }

@@ -5,7 +5,7 @@ import org.pragmatica.postgres.Oid;
 import org.pragmatica.postgres.PgColumn;
 import org.pragmatica.postgres.PgRow;
 
-/** The getters behind async_url. Each returns what JDBC returns or throws, and returns null for NULL. */
+/** The row getters for async_url. Each getter returns the same value as JDBC, or throws. For SQL NULL, it returns null. */
 public final class AsyncRows {
     public static String getString(PgRow row, String name) {
         return row.getString(find(row, name).index());
@@ -43,7 +43,7 @@ public final class AsyncRows {
         return text == null ? null : HexFormat.of().parseHex(text, 2, text.length());
     }
 
-    /** The driver would take the last of two columns with one name, and find none whose name has a capital. */
+    /** Returns the first column with this name, in any case. The driver takes the last, and misses names with capital letters. */
     private static PgColumn find(PgRow row, String name) {
         for (PgColumn column : row.columns) {
             if (column.name().equalsIgnoreCase(name)) {

@@ -5,7 +5,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import org.pragmatica.lang.Promise;
 
-/** Lets the next slice or migration connect again. Aether keeps a datasource's first failure until the node restarts. */
+/** Lets the next slice or migration retry a failed connection. Aether caches a datasource's failure until the node restarts. */
 public final class Datasources {
     public static Object findResource(Map<Object, Object> cache, Object key, Function<Object, Object> create) {
         Object value = cache.computeIfAbsent(key, create);

@@ -31,7 +31,7 @@ public final class JdbcDriver {
         Cause reason;
     }
 
-    /** Adds the datasource's CA. With binary values, getString would change its result at a statement's sixth run. */
+    /** Adds the datasource's CA, and disables binary transfer, which changes getString's result at a statement's sixth run. */
     public static String completeUrl(DatabaseConnectorConfig config) throws IOException {
         String url = config.effectiveJdbcUrl();
         String ca = config.properties().get(Tls.CA);
@@ -51,7 +51,7 @@ public final class JdbcDriver {
         return url + "&sslmode=" + mode + "&sslrootcert=" + URLEncoder.encode(store(ca).toString(), UTF_8);
     }
 
-    /** The driver reads the file for each connection. */
+    /** Writes the CA to a file that stays until the JVM exits, because the driver reads the file for each new connection. */
     private static synchronized Path store(String ca) throws IOException {
         if (!CA_FILES.containsKey(ca)) {
             Path file = Files.writeString(Files.createTempFile("database-ca-", ".pem"), ca);
@@ -76,7 +76,7 @@ public final class JdbcDriver {
         return row.unwrap();
     }
 
-    /** A migration's statement can return rows, as SELECT setval(...) does, and executeUpdate rejects that. */
+    /** Replaces executeUpdate, which rejects a statement that returns rows, such as a migration's SELECT setval(...). */
     public static int update(PreparedStatement statement) throws SQLException {
         if (!statement.execute()) {
             return statement.getUpdateCount();

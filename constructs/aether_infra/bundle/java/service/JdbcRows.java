@@ -5,7 +5,7 @@ import java.math.BigInteger;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 
-/** The getters behind jdbc_url, which would drop a fraction. */
+/** The row getters for jdbc_url. They throw if an integer is requested and the value has a fraction, which JDBC would drop. */
 public final class JdbcRows {
     public static int getInt(ResultSet row, String name) throws SQLException {
         int number = row.getInt(name);
@@ -19,7 +19,7 @@ public final class JdbcRows {
         return number;
     }
 
-    /** JDBC lacks conversions that slices for async_url use, such as that to an Instant. */
+    /** Adds the conversions that async_url has and JDBC lacks, such as the conversion to an Instant. */
     public static Object getObject(ResultSet row, String name, Class<?> type) throws SQLException {
         Object value;
         try {

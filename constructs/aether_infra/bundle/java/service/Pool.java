@@ -26,9 +26,9 @@ import org.pragmatica.postgres.net.Connectible;
 import org.pragmatica.postgres.net.Connection;
 
 /**
- * The connections behind async_url. Aether's own pool waits forever, and hands out connections to a server that is gone.
+ * The connection pool for async_url. Aether's own pool waits forever, and hands out connections to a server that is gone.
  *
- * <p>The settings mean what they mean for HikariCP, the pool behind jdbc_url.
+ * <p>The settings have the same meaning as in HikariCP, the pool for jdbc_url.
  */
 final class Pool implements Connectible {
     static final long NO_LIMIT = Long.MAX_VALUE;
@@ -141,8 +141,8 @@ final class Pool implements Connectible {
     }
 
     /**
-     * Whether the SQLSTATE stands for wrong credentials, an unknown database, missing permissions or a wrong statement.
-     * The driver swaps the code and the level of an error.
+     * Whether the SQLSTATE stands for wrong credentials, an unknown database, missing permissions or an invalid statement.
+     * The SQLSTATE is in `level()`, because the driver swaps the code and the level of an error.
      */
     private static boolean isRejection(Cause cause) {
         return cause instanceof SqlError.ServerError error && error.response().level().matches("(28|3D|42)...");
@@ -161,12 +161,12 @@ final class Pool implements Connectible {
         }
     }
 
-    /** After a timeout, the state of the connection's transaction is unknown. */
+    /** A connection is not reused after a timeout, because the state of its transaction is unknown. */
     private boolean isReusable(Session session) {
         return session.wire.isOpen() && !session.wire.hasTimedOut && millisSince(session.openedAt) < lifetimeMillis;
     }
 
-    /** If the server has stopped responding, each idle connection would stall one more query. */
+    /** Closes a connection. If the server has stopped responding, the idle ones close too, because each would stall a query. */
     private void discard(Session session) {
         boolean isServerSilent = session.wire.hasTimedOut && !session.wire.isOpen();
         session.wire.hangUp();

@@ -3,7 +3,7 @@ package repairs.service;
 import repairs.Patcher;
 import repairs.events.EventRepairs;
 
-/** Lists what the repairs of a service's data change in Aether's classes. */
+/** Lists what the repairs of database access and events change in Aether's classes. */
 public final class ServiceRepairs {
     private static final String DB = "org/pragmatica/aether/resource/db/";
     private static final String ASYNC = DB + "async/PgAsyncSqlConnector";

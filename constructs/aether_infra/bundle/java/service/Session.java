@@ -32,8 +32,8 @@ import org.pragmatica.postgres.message.frontend.Parse;
 /**
  * Runs the statements on one connection of a pool, each in one round trip and with values as text.
  *
- * <p>Aether's driver would keep a statement, with the types of its first parameters and the columns of its first result,
- * and then ask for binary values that it cannot read.
+ * <p>Aether's driver would cache a prepared statement with the parameter types and result columns of its first run, and then
+ * request binary values that it cannot read.
  */
 final class Session extends PgConnection {
     private static final DataConverter CONVERTER = new DataConverter(List.of(), UTF_8);
@@ -92,8 +92,8 @@ final class Session extends PgConnection {
     }
 
     /**
-     * The driver sends an Instant as a timestamp in UTC, which a timestamptz column would read in the session's zone.
-     * Outside UTC, no type suits both kinds of column, so the server chooses.
+     * Corrects the type of a time parameter. The driver sends an Instant as a timestamp in UTC, which a timestamptz column
+     * would read in the session's zone. Outside UTC, no type suits both timestamp and timestamptz, so the server chooses.
      */
     private static Oid correctType(Object value, Oid assumed) {
         if (value instanceof Instant) {
@@ -102,7 +102,7 @@ final class Session extends PgConnection {
         return value instanceof LocalTime ? Oid.TIME : assumed;
     }
 
-    /** The driver drops the seconds of an offset, and does not escape the bytes in an array. */
+    /** Converts values that the driver would corrupt: it drops the seconds of a zone offset, and escapes no bytes in an array. */
     private static Object correctValue(Object value) {
         return switch (value) {
             case Instant time -> time.atOffset(ZoneOffset.UTC);
@@ -113,7 +113,7 @@ final class Session extends PgConnection {
         };
     }
 
-    /** The driver counts no rows for a MERGE. */
+    /** Reads the number of rows from the command tag, because the driver counts no rows for a MERGE. */
     private static int countRows(String tag) {
         String last = tag.substring(tag.lastIndexOf(' ') + 1);
         return Character.isDigit(last.charAt(0)) ? (int) Math.min(Long.parseLong(last), Integer.MAX_VALUE) : 0;

@@ -6,12 +6,12 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Finds the tokens and placeholders in PostgreSQL's SQL, where Aether looks at single characters.
+ * Splits PostgreSQL's SQL into tokens to find the placeholders. Aether replaces every "?", even in a string or a comment.
  *
  * <p>Source: "Lexical Structure" in PostgreSQL's manual, with the default standard_conforming_strings = on.
  */
 public final class Sql {
-    /** A quote without an end is a token of its own, so the server gets it and reports the mistake. */
+    /** An unterminated quote is a token of its own, so it reaches the server, which reports the error. */
     private static final Pattern TOKEN = Pattern.compile(
         "(?s)--[^\\r\\n]*|/\\*"
             + "|[eE]'(?:[^'\\\\]++|\\\\.|'')*+'|'[^']*'|\"[^\"]*\""
@@ -20,7 +20,7 @@ public final class Sql {
             + "|\\?\\?|.");
     private static final Pattern COMMENT_MARK = Pattern.compile("/\\*|\\*/");
 
-    /** As with JDBC, "??" stands for a question mark in an operator. */
+    /** Replaces each "?" with $1, $2 and so on. As with JDBC, "??" stands for a question mark in an operator. */
     public static String numberPlaceholders(String sql) {
         var numbered = new StringBuilder();
         int count = 0;
@@ -34,7 +34,7 @@ public final class Sql {
         return numbered.toString();
     }
 
-    /** The tokens add up to the text. */
+    /** Returns all tokens, including white space and comments, so joining them restores the text. */
     public static List<String> scan(String sql) {
         List<String> tokens = new ArrayList<>();
         Matcher token = TOKEN.matcher(sql);
@@ -47,7 +47,7 @@ public final class Sql {
         return tokens;
     }
 
-    /** Comments nest. */
+    /** Returns the end of a block comment, which may contain nested comments. Returns `start` if it is unterminated. */
     private static int skipComment(String sql, int start) {
         Matcher mark = COMMENT_MARK.matcher(sql);
         int end = start;

@@ -22,18 +22,18 @@ import javax.net.ssl.TrustManagerFactory;
 import org.pragmatica.aether.resource.db.DatabaseConnectorConfig;
 
 /**
- * How Aether's own driver protects the connections of one datasource.
+ * The TLS settings of a datasource that uses Aether's own driver.
  *
  * <p>Source: "SSL Support" in the manual of PostgreSQL's libpq.
  *
  * @param context null if the connections use no TLS
  */
 record Tls(String mode, SSLContext context) {
-    /** The property in which cluster/node_settings.py passes the datasource's key of the same name. */
+    /** The property in which cluster/node_settings.py passes the datasource's setting `ca_certificates`. */
     static final String CA = "ca_certificates";
     private static final Set<String> MODES = Set.of("disable", "allow", "prefer", "require", "verify-ca", "verify-full");
 
-    /** A URL from a secret has not been checked at synthesis, so the errors name the choices. */
+    /** Reads and validates the settings. The errors list the valid values, because synthesis cannot check a URL from a secret. */
     static Tls read(DatabaseConnectorConfig config) throws IOException, GeneralSecurityException {
         Map<String, String> parameters = readParameters(config.asyncUrl().or(""));
         String ca = config.properties().get(CA);
@@ -83,7 +83,7 @@ record Tls(String mode, SSLContext context) {
         return parameters;
     }
 
-    /** Without a CA, verify-full trusts the JDK's public ones. */
+    /** Without a CA, verify-full trusts the public CAs in the JDK's trust store. */
     private static SSLContext createContext(String mode, String ca) throws IOException, GeneralSecurityException {
         TrustManagerFactory trust = InsecureTrustManagerFactory.INSTANCE;
         if (mode.startsWith("verify-")) {

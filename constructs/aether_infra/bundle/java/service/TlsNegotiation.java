@@ -12,7 +12,7 @@ import java.util.function.Consumer;
 import javax.net.ssl.SSLHandshakeException;
 
 /**
- * Starts TLS on a new connection. The driver's handlers see the connection only afterwards, so they send nothing before.
+ * Starts TLS on a new connection. The driver's handlers become active only afterwards, so they send nothing earlier.
  *
  * <p>Source: "SSL Session Encryption" in the chapter on the protocol in PostgreSQL's manual.
  */
@@ -24,7 +24,7 @@ final class TlsNegotiation extends ChannelInboundHandlerAdapter {
     private final Consumer<String> reject;
     private boolean hasAnswer;
 
-    /** @param reject closes the connection, for a reason that another attempt would meet again */
+    /** @param reject closes the connection after an error that a retry would not fix */
     TlsNegotiation(Tls tls, InetSocketAddress server, Consumer<String> reject) {
         this.tls = tls;
         this.server = server;
@@ -44,7 +44,7 @@ final class TlsNegotiation extends ChannelInboundHandlerAdapter {
         }
         hasAnswer = true;
         var bytes = (ByteBuf) message;
-        // Further bytes have arrived without encryption, so they must not pass for the server's.
+        // The response must be one byte. Any further bytes are unencrypted, so an attacker could have injected them.
         int answer = bytes.readableBytes() == 1 ? bytes.readByte() : 0;
         bytes.release();
         if (answer == 'S') {

@@ -13,11 +13,11 @@ import org.pragmatica.lang.utils.Causes;
 /**
  * Runs the callback of a transaction with either driver, and always gives the connector a result to commit or roll back.
  *
- * <p>The callback gets a proxy of the connector. The result waits for every statement that the callback has started, and
- * later statements fail. They would otherwise run outside the transaction, or inside the next one on that connection.
+ * <p>The callback gets a proxy of the connector. The result waits for every statement that the callback has started. Later
+ * statements fail, because they would run outside the transaction, or inside the next transaction on that connection.
  */
 public final class Transaction implements InvocationHandler {
-    /** How long a callback may run no statement. */
+    /** The transaction fails if its callback runs no statement for this long. */
     private static final long IDLE_MILLIS = 1000 * Long.getLong("aether.infra.transaction.idle.seconds", 300);
 
     private final SqlConnector connector;
@@ -37,7 +37,7 @@ public final class Transaction implements InvocationHandler {
         return new Transaction(connector, false).supervise(callback);
     }
 
-    /** Aether's own driver can mix up the responses to statements that overlap. */
+    /** Runs the statements one at a time, because Aether's own driver can mix up the responses to concurrent statements. */
     public static Promise<?> runInOrder(TransactionCallback<?> callback, SqlConnector connector) {
         return new Transaction(connector, true).supervise(callback);
     }
@@ -104,7 +104,7 @@ public final class Transaction implements InvocationHandler {
         return outcome;
     }
 
-    /** If the callback has ignored an error of the server, PostgreSQL's COMMIT would roll back and still succeed. */
+    /** Fails if the callback has ignored an error of the server. PostgreSQL's COMMIT would then roll back, but report success. */
     private Promise<?> checkNotAborted(Result<?> result) {
         Promise<?> ended = Promise.resolved(result);
         boolean mayBeAborted = hasFailedStatement && !result.isFailure() && isPostgres(connector);

@@ -24,7 +24,7 @@ import java.util.Map;
 import java.util.UUID;
 import java.util.function.Function;
 
-/** Converts the text of a value, as PostgreSQL writes it with DateStyle ISO. Throws rather than alter a whole number. */
+/** Parses a value in PostgreSQL's text format, with DateStyle ISO. A conversion to an integer throws unless it is exact. */
 final class Values {
     private static final DateTimeFormatter TIME = new DateTimeFormatterBuilder()
         .append(ISO_LOCAL_TIME).optionalStart().appendOffset("+HH:mm:ss", "+00").toFormatter().withResolverStyle(STRICT);
@@ -53,7 +53,7 @@ final class Values {
         entry(ZonedDateTime.class, text -> readTimestamp(text).toZonedDateTime()),
         entry(Instant.class, text -> readTimestamp(text).toInstant()));
 
-    /** Returns null for NULL. */
+    /** Returns null for SQL NULL. */
     static Object read(String text, Class<?> type) {
         Function<String, Object> reader = READERS.get(type.isPrimitive() ? MethodType.methodType(type).wrap().returnType() : type);
         if (reader == null) {
@@ -88,7 +88,7 @@ final class Values {
         };
     }
 
-    /** The JDK accepts groups of any length. */
+    /** Accepts only the canonical form. UUID.fromString also accepts groups of digits with the wrong length. */
     private static UUID readUuid(String text) {
         UUID id = UUID.fromString(text);
         if (!id.toString().equalsIgnoreCase(text)) {

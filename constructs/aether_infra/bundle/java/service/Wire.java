@@ -33,12 +33,12 @@ import org.pragmatica.postgres.net.netty.NettyPgProtocolStream;
 
 /** One connection of Aether's own driver, with TLS, and with a deadline for each response. */
 public final class Wire extends NettyPgProtocolStream {
-    /** How long a server may take to answer a check or a cancellation. */
+    /** How long a server may take to respond to a connection check or a cancellation. */
     static final int GRACE_MILLIS = 5000;
     private static final int CONNECT_MILLIS = 3000;
     private static final int CANCEL_REQUEST = 80877102;
     private static final byte COPY_IN_RESPONSE = 'G';
-    /** Aether starts threads for each pool, including that of each migration, and never ends them. */
+    /** All connections share these threads. Aether starts threads for each pool, even a migration's, and never stops them. */
     private static final EventLoopGroup THREADS = new NettyConnectibleBuilder().eventLoopGroup();
 
     private final InetSocketAddress server;
@@ -46,7 +46,7 @@ public final class Wire extends NettyPgProtocolStream {
     private volatile BackendKeyData cancelKey;
     private volatile CompletableFuture<Result<?>> response = new CompletableFuture<>();
     private volatile Cause failure;
-    /** Whether TLS has failed for a reason that another attempt would meet again. */
+    /** Whether TLS has failed with an error that a retry would not fix. */
     volatile boolean isRejected;
     volatile boolean hasTimedOut;
 
@@ -70,7 +70,7 @@ public final class Wire extends NettyPgProtocolStream {
         });
     }
 
-    /** A migration's statement has no deadline, so only the keepalive notices that its server is gone. */
+    /** Enables TCP keepalive, which alone detects a lost server during a migration, whose statements have no deadline. */
     private static void configure(ChannelConfig config) {
         config.setConnectTimeoutMillis(CONNECT_MILLIS);
         config.setOption(NioChannelOption.of(StandardSocketOptions.SO_KEEPALIVE), true);
@@ -79,10 +79,10 @@ public final class Wire extends NettyPgProtocolStream {
         config.setOption(NioChannelOption.of(ExtendedSocketOptions.TCP_KEEPCOUNT), 3);
     }
 
-    /** Adds the settings with which JDBC starts a session. They decide how the server writes dates and times. */
+    /** Adds the session settings that JDBC also sends. They determine the format and the zone of dates and times. */
     public static ByteBuffer endStartupMessage(ByteBuffer message, byte end) {
         String zone = TimeZone.getDefault().getID();
-        // PostgreSQL counts such an offset westwards, as POSIX does.
+        // PostgreSQL follows POSIX, where an offset from GMT has the opposite sign.
         zone = zone.startsWith("GMT+") ? zone.replace('+', '-') : zone.replace("GMT-", "GMT+");
         return message.put(("DateStyle\0ISO\0TimeZone\0" + zone + "\0").getBytes(UTF_8)).put(end);
     }
@@ -91,7 +91,7 @@ public final class Wire extends NettyPgProtocolStream {
         return super.offerRoundTrip(handlers, () -> super.write(messages), true);
     }
 
-    /** Cancels a statement that takes too long, and closes the connection if the server does not answer that either. */
+    /** Runs a statement, and cancels it after the timeout. Closes the connection if the cancellation gets no response either. */
     synchronized Result<?> run(Supplier<Promise<?>> statement, long millis) {
         Result<?> result = await(statement, millis);
         if (result == null) {
@@ -101,7 +101,7 @@ public final class Wire extends NettyPgProtocolStream {
         return result != null ? result : giveUp(millis);
     }
 
-    /** The same for a login or a check, which is not worth a cancellation. */
+    /** Runs a login or a connection check. After the timeout, the connection closes without an attempt to cancel. */
     synchronized Result<?> runOrClose(Supplier<Promise<?>> request, long millis) {
         Result<?> result = await(request, millis);
         return result != null ? result : giveUp(millis);
@@ -136,7 +136,7 @@ public final class Wire extends NettyPgProtocolStream {
         return Result.failure(failure);
     }
 
-    /** Returns once the server has handled the request, so that it cannot hit a later statement. */
+    /** Cancels the running statement, and waits until the server has handled that, so that no later statement is canceled. */
     private boolean cancel() {
         if (cancelKey == null) {
             return false;
@@ -162,7 +162,7 @@ public final class Wire extends NettyPgProtocolStream {
         abort(reason);
     }
 
-    /** Says goodbye, or else the server would log a lost connection. It does not wait for a server that is gone. */
+    /** Sends Terminate, so that the server logs no lost connection. It closes without waiting, because the server may be gone. */
     void hangUp() {
         if (isOpen()) {
             super.write(Terminate.INSTANCE);
@@ -174,7 +174,7 @@ public final class Wire extends NettyPgProtocolStream {
         gotError(new SqlError.CommunicationError(reason));
     }
 
-    /** The driver would keep the connection, and take a late response for that of the next statement. */
+    /** Closes the connection after an error. The driver would keep it, and mistake a late response for the next statement's. */
     @Override
     public void gotError(Cause cause) {
         if (failure == null) {

@@ -15,14 +15,14 @@ import tools.jackson.databind.DeserializationFeature;
 import tools.jackson.databind.ObjectMapper;
 import tools.jackson.databind.ObjectReader;
 
-/** Gives status 400 to a body that does not fit its route. A slice's own JSON does not pass here, so it stays a server error. */
+/** Responds with 400 if a request's body does not fit its route. Invalid JSON that a slice parses itself still causes 500. */
 public final class Bodies {
     private static final String BAD_BODY = "The body is not valid JSON for this route";
     private static final String FRACTION = "The body has a fraction where this route needs an integer";
-    /** How Aether describes a type that Jackson can never read, which is not the client's fault. */
+    /** Aether's message for a type that Jackson cannot deserialize at all, which is not the client's fault. */
     private static final String BAD_TYPE = ", got invalid definition";
 
-    /** Jackson either cuts 1.9 down to 1, or rejects 1.0 too. So a body that fails the strict reading is read again. */
+    /** Accepts 1.0 for an integer, but not 1.9. Jackson accepts both or neither, so a failed strict parse is done again. */
     public static Result<?> read(JsonMapper mapper, byte[] body, TypeToken<?> type) {
         if (!(mapper instanceof JsonMapper.JsonMapperImpl standard)) {
             return judge(mapper.readBytes(body, type));

@@ -11,12 +11,12 @@ import org.pragmatica.lang.Result;
 import org.pragmatica.lang.utils.Causes;
 
 /**
- * Fails a promise if a slice's callback throws. Aether leaves it unresolved, so its request never gets a response.
+ * Fails a promise if a slice's callback throws. Aether leaves the promise unresolved, so the request never gets a response.
  *
- * <p>Consensus uses the same promises. An exception of any callback that is not a slice's passes as before.
+ * <p>Consensus uses the same promises, so an exception from any callback that is not a slice's is rethrown unchanged.
  */
 public final class Callbacks {
-    /** The promise wraps each callback in a few lambdas, and so does a database connector. */
+    /** How deep the search for a slice's callback goes. Promises and database connectors wrap it in a few lambdas each. */
     private static final int MAX_WRAPPERS = 8;
 
     public static Object map(Fn1<Object, Object> callback, Object value) throws Throwable {
@@ -36,7 +36,7 @@ public final class Callbacks {
         }
     }
 
-    /** The value is a result for an observer, or the promise that an asynchronous task should have resolved. */
+    /** Runs an observer, whose value is a result, or an asynchronous task, whose value is the promise that it must resolve. */
     public static void accept(Consumer<Object> callback, Object value) throws Throwable {
         try {
             callback.accept(value);
@@ -48,7 +48,7 @@ public final class Callbacks {
         }
     }
 
-    /** Logs the error of a slice's callback, because nobody may be waiting for its promise. Throws any other again. */
+    /** Logs and returns the error of a slice's callback, whose promise may have no observer. Rethrows any other error. */
     private static Cause claim(Throwable error, Object callback) throws Throwable {
         if (!belongsToSlice(callback, MAX_WRAPPERS)) {
             throw error;
@@ -57,7 +57,7 @@ public final class Callbacks {
         return Causes.fromThrowable(error);
     }
 
-    /** The stack trace cannot tell: the JVM omits it from a frequent exception, and a method reference has no frame. */
+    /** Checks class loaders, because the JVM omits a frequent exception's stack trace, and a method reference has no frame. */
     private static boolean belongsToSlice(Object function, int depth) throws IllegalAccessException {
         Class<?> type = function.getClass();
         if (type.getClassLoader() instanceof SliceClassLoader) {
@@ -77,7 +77,7 @@ public final class Callbacks {
         return false;
     }
 
-    /** Aether's own callbacks can capture a slice, which does not make them the slice's. */
+    /** The search follows only captured functions, because Aether's own callbacks can capture a slice's objects. */
     private static boolean isFunction(Class<?> type) {
         return type.isAnnotationPresent(FunctionalInterface.class) || type.getName().startsWith("org.pragmatica.lang.Functions$");
     }

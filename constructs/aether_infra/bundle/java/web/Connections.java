@@ -36,7 +36,7 @@ public final class Connections {
         if (!server.config.name().equals("app-http")) {
             return;
         }
-        // Each handler sees the responses of those after it, including the aggregator's rejection of a large body.
+        // Each handler sees the responses of the later handlers, including the aggregator's rejection of a large body.
         pipeline.addBefore(aggregator.name(), "pipelining", new Pipelining());
         pipeline.addBefore(aggregator.name(), "cors", new CorsHeaders());
         pipeline.addBefore(aggregator.name(), "counts", new RequestCounts());
@@ -50,7 +50,7 @@ public final class Connections {
         }
     }
 
-    /** Aether responds with 404 while it lacks its routes. The supervisor knows when: see limit-requests.sh. */
+    /** Responds with 503 while the node lacks its routes, where Aether would send 404. limit-requests.sh creates the file. */
     private static final class Availability extends ChannelInboundHandlerAdapter {
         private static final File REJECTING = SUPERVISOR_FILES.resolve("rejecting").toFile();
 
@@ -85,7 +85,7 @@ public final class Connections {
         }
     }
 
-    /** Rejects what Aether would misread. `Framing` then closes the connection, because Netty discards all input after an error. */
+    /** Rejects what Aether would misread. `Framing` then closes the connection, since Netty discards all input after an error. */
     private static final class Screening extends ChannelInboundHandlerAdapter {
         @Override
         public void channelRead(ChannelHandlerContext context, Object message) {
@@ -121,7 +121,7 @@ public final class Connections {
             if (error != null || !RequestPath.isDecodable(request.uri())) {
                 return HttpResponseStatus.BAD_REQUEST;
             }
-            // Aether would run the handler of GET.
+            // Aether would treat an unknown method as GET.
             return HttpMethod.httpMethod(request.method().name()).isFailure() ? HttpResponseStatus.METHOD_NOT_ALLOWED : null;
         }
 

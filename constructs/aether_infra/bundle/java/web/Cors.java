@@ -6,7 +6,7 @@ import java.util.stream.Stream;
 import org.pragmatica.http.server.RequestContext;
 import org.pragmatica.http.server.ResponseWriter;
 
-/** Lets the pages of the cluster's listed origins read responses. It never allows cookies. */
+/** Adds the CORS headers for the origins in `cors_origins`. Cookies are never allowed. */
 final class Cors {
     private static final String ANY = "*";
     private static final String ALLOW_ORIGIN = "Access-Control-Allow-Origin";
@@ -30,12 +30,12 @@ final class Cors {
             .noContent();
     }
 
-    /** The origin is null if the request has none. A router that sets the header itself keeps its own. */
+    /** The origin is null if the request has none. A response whose router has set the allowed origin stays unchanged. */
     static void addHeaders(String origin, HttpHeaders response) {
         if (ORIGINS.isEmpty() || response.contains(ALLOW_ORIGIN)) {
             return;
         }
-        // Without this, a cache would serve the response for one origin to all.
+        // Without this header, a cache would serve the response for one origin to all origins.
         response.add("Vary", "Origin");
         if (origin != null && isAllowed(origin)) {
             response.set(ALLOW_ORIGIN, ORIGINS.contains(ANY) ? ANY : origin).set("Access-Control-Expose-Headers", ANY);

@@ -9,7 +9,7 @@ import org.pragmatica.aether.http.adapter.SliceRouter$1sliceRouter;
 import org.pragmatica.http.routing.Route;
 
 /**
- * A route of a hand-written router. It takes every path below its prefix, and the router chooses the handler.
+ * A route of a hand-written router. The route matches every path below its prefix, and the router chooses the handler.
  *
  * @param siblings all routes of that router with the same method
  */
@@ -27,7 +27,7 @@ record CustomEndpoint(LocalRouteInfo info, List<String> template, Route<?> route
         return new Selection(strictest, router);
     }
 
-    /** Aether's own router can tell which route it will run. Any other could run each of them for an ambiguous path. */
+    /** Lists the routes that may run. Aether's router names its choice. In other routers, an ambiguous path may run any route. */
     private Stream<CustomEndpoint> listPossibleRoutes(RequestPath path) {
         if (router instanceof SliceRouter$1sliceRouter standard) {
             Route<?> chosen = standard.requestRouter().findRoute(route.method(), path.text()).or(route);

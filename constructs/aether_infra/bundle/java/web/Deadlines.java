@@ -19,14 +19,14 @@ import java.util.concurrent.ScheduledExecutorService;
 final class Deadlines extends ChannelDuplexHandler {
     /** Zero means that the node has no timeouts. */
     static final int TIMEOUT_SECONDS = Integer.getInteger("aether-infra.request-timeout-seconds", 0);
-    /** A load balancer must be the one that closes an idle connection. That of Google Cloud keeps it for ten minutes. */
+    /** The load balancer must close an idle connection before the node does. Google Cloud's keeps it open for ten minutes. */
     private static final int IDLE_MARGIN_SECONDS = Integer.getInteger("aether-infra.idle-margin-seconds", 600);
-    /** Each part of a body with this size gets the whole timeout, so a large upload may take longer. */
+    /** The timeout restarts after this many bytes of a body, so a large upload may take longer than the timeout. */
     private static final int PART_BYTES = 16 * 1024;
 
     private final Framing framing;
     private Future<?> timer;
-    /** Netty rejects an oversized body before it has arrived, so a request can have its response while it still arrives. */
+    /** Whether the current request has its response. Netty responds to an oversized body while the body is still arriving. */
     private boolean hasResponse = true;
     private int partBytes;
 
@@ -53,7 +53,7 @@ final class Deadlines extends ChannelDuplexHandler {
         context.fireChannelRead(message);
     }
 
-    /** The decoder passes nothing on until it has all headers. */
+    /** Starts the timer for incomplete headers. The decoder passes nothing to `channelRead` until it has all headers. */
     @Override
     public void channelReadComplete(ChannelHandlerContext context) {
         if (timer == null && framing.isWithinHeaders()) {
@@ -103,7 +103,7 @@ final class Deadlines extends ChannelDuplexHandler {
             super(true, 0, 0, TIMEOUT_SECONDS + IDLE_MARGIN_SECONDS, SECONDS);
         }
 
-        /** Netty sends the first event even if a long download is making progress. */
+        /** Ignores the first event while output is pending, because Netty sends it even if a download is making progress. */
         @Override
         public void channelIdle(ChannelHandlerContext context, IdleStateEvent event) {
             if (context.channel().isWritable() || !event.isFirst()) {

@@ -9,7 +9,7 @@ sealed interface Endpoint permits GeneratedEndpoint, CustomEndpoint {
     /** Stands for a parameter in a template. No literal segment contains a slash. */
     String PARAMETER = "/";
 
-    /** What Aether knows of the route. */
+    /** Aether's description of the route: its method, prefix, slice and policy. */
     LocalRouteInfo info();
 
     /** The segments of the path. */
@@ -17,14 +17,14 @@ sealed interface Endpoint permits GeneratedEndpoint, CustomEndpoint {
 
     boolean matches(RequestPath path);
 
-    /** Returns null if the route must not handle this spelling of a matching path. */
+    /** Returns the policy and the handler for a matching path, or null if the route does not accept the path's spelling. */
     Selection select(RequestPath path);
 
     default int strictness() {
         return info().security().strength();
     }
 
-    /** Of two endpoints that match a path, the one with the greater rank has the leftmost literal that the other lacks. */
+    /** If two endpoints match a path, the greater rank wins. At the first difference, a literal segment outranks a parameter. */
     default String rank() {
         var rank = new StringBuilder();
         for (String segment : template()) {
@@ -33,6 +33,6 @@ sealed interface Endpoint permits GeneratedEndpoint, CustomEndpoint {
         return rank.toString();
     }
 
-    /** The endpoint that decides the access to one request, and the handler that goes with it. */
+    /** The endpoint whose policy applies to a request, and the handler that runs the request. */
     record Selection(Endpoint endpoint, SliceRouter handler) {}
 }

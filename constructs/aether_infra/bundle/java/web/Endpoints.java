@@ -30,7 +30,7 @@ final class Endpoints {
         return listCustom(artifact, announced, router);
     }
 
-    /** Only the router's own routes have a handler: those of the factory belong to no instance of the slice. */
+    /** Reads the routes from the router, because the factory's routes belong to no instance of the slice, and have no handler. */
     private static List<GeneratedEndpoint> listGenerated(String artifact, Map<String, String> paths, SliceRouter$1sliceRouter router) {
         var endpoints = new ArrayList<GeneratedEndpoint>();
         for (Map<String, List<Route<?>>> byPrefix : router.requestRouter().routes.values()) {
@@ -59,7 +59,7 @@ final class Endpoints {
         return LocalRouteInfo.localRouteInfo(new RouteMetadataExtractorImpl().toDefinition(route, artifact));
     }
 
-    /** The whole path of each handler, from the slice's manifest. Empty unless the SDK has generated this router. */
+    /** Returns each handler's full path from the slice's manifest. The map is empty unless the SDK has generated the router. */
     private static Map<String, String> readGeneratedPaths(SliceRouterFactory<?> factory) {
         var manifest = new Properties();
         String name = "META-INF/slice/" + factory.sliceType().getSimpleName() + ".manifest";
@@ -68,7 +68,7 @@ final class Endpoints {
                 manifest.load(file);
             }
         } catch (IOException error) {
-            // Like a hand-written router, it then still gets the policy of the route that it runs.
+            // The router is then treated as hand-written, so a request still gets the policy of the route that runs.
             SliceRouter.log.error("Cannot read " + name + ", so its routes match only by their prefixes", error);
             return Map.of();
         }

@@ -26,17 +26,17 @@ import org.pragmatica.lang.Promise;
 import org.pragmatica.lang.Result;
 import org.pragmatica.lang.utils.Causes;
 
-/** Keeps the cause of every 5xx response, and every exception, in the log. The client gets only the request's id. */
+/** Logs exceptions and the cause of every 5xx response, and hides them from the client, which gets only the request's id. */
 public final class Errors {
     private static final int SERVER_ERROR = 500;
     /**
-     * Aether turns an exception into a cause whose message is the stack trace, and only that text survives a call between
-     * slices. The JVM omits the frames of an exception that it throws often.
+     * Recognizes an exception by its text. Aether turns it into a cause whose message is the stack trace, and only that text
+     * survives a call between slices. The JVM omits the frames of an exception that it throws often.
      */
     private static final Pattern STACK_TRACE = Pattern.compile("\\n\\tat |\\bjava\\.lang\\.\\w+Exception\\n");
     private static final JsonMapper JSON = JsonMapper.defaultJsonMapper();
 
-    /** The router logs the cause itself. */
+    /** Converts a handler's failure to the error that the client may see. The router has the cause, and logs it. */
     public static HttpError map(ErrorMapper mapper, Cause cause) {
         // The errors of a request's parameters arrive as one composite cause.
         if (cause.stream().findFirst().orElse(cause) instanceof ParameterError mistake) {
@@ -49,14 +49,14 @@ public final class Errors {
         return isPrivate ? error.status().with(error.status().message()) : error;
     }
 
-    /** Aether drops the reason why it cannot write a result as JSON. `guard` moves it to the log. */
+    /** Keeps the reason why a result cannot be written as JSON, which Aether drops. `guard` then moves the reason to the log. */
     public static HttpResponseData serialize(SliceRouter$1sliceRouter router, Object value, ContentType type) {
         HttpResponseData response = router.successToResponse(value, type);
         boolean hasFailed = response.statusCode() == SERVER_ERROR;
         return hasFailed && router.jsonMapper().writeAsBytes(value) instanceof Result.Failure<?> failure ? reveal(failure.cause()) : response;
     }
 
-    /** The server's own errors, such as that of a request that it could not forward. */
+    /** Sends an error of the server itself, such as a failure to forward. The detail of a 5xx error goes only to the log. */
     public static void sendProblem(AppHttpServerImpl server, ResponseWriter response, HttpStatus status, String detail, String path, String id) {
         boolean isPrivate = status.code() >= SERVER_ERROR;
         if (isPrivate) {
@@ -65,7 +65,7 @@ public final class Errors {
         server.sendProblem(response, status, isPrivate ? status.message() : detail, path, id);
     }
 
-    /** A router that always responds, whatever the given one throws or returns. */
+    /** Wraps a router so that it always responds, even if it throws, fails or returns null. */
     static SliceRouter guard(SliceRouter router) {
         return request -> {
             try {
@@ -100,7 +100,7 @@ public final class Errors {
         String title = HttpResponseStatus.valueOf(code).reasonPhrase();
         var problem = new ProblemDetail("about:blank", title, code, Option.some(title), Option.some(request.path()), request.requestId());
         byte[] body = JSON.writeAsBytes(problem).unwrap();
-        // It is the same if `map` has hidden the cause, which is then in the log already.
+        // The bodies are equal if `map` has already hidden the cause. The router has then logged it.
         if (Arrays.equals(body, response.body())) {
             return response;
         }

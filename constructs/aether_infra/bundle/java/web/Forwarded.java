@@ -19,9 +19,9 @@ import org.pragmatica.http.server.ResponseWriter;
 import org.pragmatica.serialization.Serializer;
 import repairs.web.Endpoint.Selection;
 
-/** Handles a request from another node like one from a client. Its sender knows only prefixes, so it is checked again. */
+/** Handles a forwarded request like a client's. Access is checked again, because the sending node knows only route prefixes. */
 public final class Forwarded {
-    /** Aether's own words for a request that it has not run. */
+    /** Aether's error message for a forwarded request that the receiver has not run. */
     static final String NO_ROUTE = "Route not found locally";
 
     public static void receive(
@@ -73,7 +73,7 @@ public final class Forwarded {
         @Override
         public void write(HttpStatus status, byte[] body, ContentType type) {
             headers.putIfAbsent("Content-Type", type.headerText());
-            // The sender adds its own.
+            // The sending node adds this header with its own id.
             headers.remove("X-Node-Id");
             send.accept(new HttpResponseData(Statuses.findExactCode(status.code()), Map.copyOf(headers), body));
         }

@@ -18,36 +18,36 @@ import io.netty.util.ReferenceCountUtil;
 import java.util.List;
 
 /**
- * Ends a connection after a request whose length a proxy could have read differently, so that its rest never runs as
- * another request. Netty remains the only parser.
+ * Prevents request smuggling: closes the connection after a request whose length a proxy could have read differently, so
+ * that the remaining bytes never run as another request. Netty remains the only parser.
  */
 final class Framing extends ChannelDuplexHandler {
     /**
-     * With these headers, Content-Length does not decide where Netty expects the next request. It reads the body of a
-     * rejected expectation as a request, and assumes a body of 8 bytes for the handshake of an obsolete WebSocket draft.
+     * With these headers, Content-Length does not decide where Netty expects the next request. Netty reads the body after a
+     * rejected `Expect` as a request, and assumes a body of 8 bytes for the handshake of an obsolete WebSocket draft.
      */
     private static final List<String> AMBIGUOUS_HEADERS = List.of("Transfer-Encoding", "Expect", "Sec-WebSocket-Key1");
     /** Netty 4.2.9 has no limit, so a client that reads no response can fill the heap (GHSA-pvjx-v7vp-62vq). */
     private static final int MAX_PIPELINED = 128;
 
     private final ByteToMessageDecoder decoder;
-    /** The requests that run, and have no response yet. */
+    /** The number of requests that were passed on, and have no response yet. */
     private int unanswered;
-    /** All requests whose response has not left the node. */
+    /** The number of requests, including discarded ones, whose response has not been sent completely. */
     private int pipelined;
     private boolean isBetweenRequests = true;
     private boolean isWithinBody;
     private boolean hasSkippedByte;
-    /** The last request that may run has begun. */
+    /** Whether the last request that may run on this connection has begun to arrive. */
     private boolean isEnding;
-    /** A further one has begun. */
+    /** Whether a request after that last request has begun to arrive. All further input is discarded. */
     private boolean isDiscarding;
 
     private Framing(HttpServerCodec codec) {
         decoder = (ByteToMessageDecoder) codec.inboundHandler();
     }
 
-    /** The aggregator comes later, because it removes some of those headers. */
+    /** Adds the handler directly after the codec, because the aggregator removes some of the ambiguous headers. */
     static Framing install(ChannelPipeline pipeline) {
         ChannelHandlerContext codec = pipeline.context(HttpServerCodec.class);
         var framing = new Framing((HttpServerCodec) codec.handler());
@@ -121,7 +121,7 @@ final class Framing extends ChannelDuplexHandler {
             || AMBIGUOUS_HEADERS.stream().anyMatch(headers::contains);
     }
 
-    /** HTTP allows only empty lines before a request. Netty 4.2.9 also skips spaces and control characters, and leaves no trace. */
+    /** Detects spaces and control characters before a request, which Netty 4.2.9 skips silently. HTTP allows only empty lines. */
     private void checkFirstByte(ByteBuf bytes) {
         for (int at = bytes.readerIndex(); isBetweenRequests && at < bytes.writerIndex(); at++) {
             byte first = bytes.getByte(at);

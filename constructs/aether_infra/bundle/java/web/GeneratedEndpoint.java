@@ -41,7 +41,7 @@ record GeneratedEndpoint(LocalRouteInfo info, List<String> template, Route<?> ro
         return true;
     }
 
-    /** A load balancer's rule for "/admin/*" does not see "//admin/users", so the published prefix must be spelled exactly. */
+    /** Requires the exact spelling of the prefix, because "//admin/users" would bypass a load balancer's rule for "/admin/*". */
     @Override
     public Selection select(RequestPath path) {
         return path.isAtOrBelow(info.pathPrefix()) ? new Selection(this, request -> handle(request, path)) : null;

@@ -8,15 +8,15 @@ import org.pragmatica.aether.http.security.JwksKeyStore;
 import org.pragmatica.lang.Result;
 import org.pragmatica.lang.utils.Causes;
 
-/** Fetches the identity provider's keys only over TLS, and logs why they are unusable. Aether skips them in silence. */
+/** Fetches the identity provider's keys only over TLS, and logs why a key is unusable. Aether skips such keys silently. */
 public final class KeySets {
-    /** Whoever can change the keys on their way can issue tokens. Aether's client follows no redirect. */
+    /** An attacker who can change the keys in transit can issue tokens. Aether's client follows no redirects. */
     private static final Pattern SAFE_URL = Pattern.compile("(?i)https://.+|http://(localhost|127\\.0\\.0\\.1|\\[::1])(:\\d+)?([/?].*)?");
 
-    /** Only one thread fetches at a time. */
+    /** This field needs no lock, because only one thread fetches at a time. */
     private static String lastWarning = "";
 
-    /** Aether logs a failure, and keeps its keys. A set without a usable key replaces them, because it withdraws them. */
+    /** On a failure, Aether logs it and keeps the old keys. A set without usable keys is no failure: it revokes the old keys. */
     public static Result<?> fetch(JwksKeyStore store) {
         if (!SAFE_URL.matcher(store.jwksUrl).matches()) {
             return Result.failure(Causes.cause("jwks_url must begin with https://, unless its host is localhost"));
@@ -39,7 +39,7 @@ public final class KeySets {
             : "it has no list of keys"));
     }
 
-    /** Empty if there are keys, and all are usable. */
+    /** Returns a warning about the unusable keys, or an empty string if there are keys and all are usable. */
     private static String describe(List<?> keys) {
         var problems = new ArrayList<String>();
         for (Object each : keys) {

@@ -20,9 +20,9 @@ public final class LocalRoutes {
     private static final Comparator<Endpoint> PRECEDENCE =
         Comparator.comparing(Endpoint::rank).thenComparing(Endpoint::strictness).reversed();
 
-    /** In the order of their publication. */
+    /** The routes of each slice, in the order in which the slices were published. */
     private static final SequencedMap<Object, List<? extends Endpoint>> SLICES = new LinkedHashMap<>();
-    /** For each method, in the order of their precedence. */
+    /** The routes for each HTTP method, highest precedence first. */
     private static volatile Map<String, List<Endpoint>> endpoints = Map.of();
 
     public static Promise<?> publish(HttpRoutePublisherImpl publisher, Artifact artifact, SliceRouterFactory<?> factory, Object slice) {
@@ -41,7 +41,7 @@ public final class LocalRoutes {
         sort();
     }
 
-    /** Aether removes a stopping slice from each of its maps. */
+    /** Replaces each `Map.remove` with which Aether unpublishes a stopping slice, and also removes the slice's routes here. */
     public static Object unpublish(Map<?, ?> map, Object artifact) {
         synchronized (SLICES) {
             if (SLICES.remove(artifact) != null) {
@@ -73,7 +73,7 @@ public final class LocalRoutes {
         return null;
     }
 
-    /** The sort is stable, so of two equal routes the newer one wins. A leftover of an earlier release then serves nothing. */
+    /** The sort is stable, so the newer of two equal routes wins. A slice that an earlier release has left gets no requests. */
     private static void sort() {
         var all = new ArrayList<Endpoint>();
         SLICES.sequencedValues().reversed().forEach(all::addAll);

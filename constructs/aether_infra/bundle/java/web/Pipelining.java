@@ -13,8 +13,8 @@ import java.util.Queue;
 import java.util.concurrent.Executor;
 
 /**
- * Holds a request back until the previous response of its connection has left, so that responses keep their order. The
- * handlers after this one therefore see one request at a time.
+ * Holds a request back until the previous response on its connection has been sent, so that responses keep their order. The
+ * later handlers therefore see one request at a time.
  */
 final class Pipelining extends ChannelDuplexHandler {
     private final Queue<Object> held = new ArrayDeque<>();
@@ -27,7 +27,7 @@ final class Pipelining extends ChannelDuplexHandler {
             return;
         }
         held.add(message);
-        // `Framing` limits the number of requests, but not the size of their bodies.
+        // Reading pauses, because `Framing` limits the number of held requests, but not the size of their bodies.
         if (message instanceof HttpContent part && part.content().readableBytes() > 0) {
             context.channel().config().setAutoRead(false);
         }

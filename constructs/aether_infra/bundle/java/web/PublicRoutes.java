@@ -3,7 +3,7 @@ package repairs.web;
 import java.util.List;
 import java.util.stream.Stream;
 
-/** The cluster's list of the routes that may be open. cluster/public_routes.py describes it, and has the same rule. */
+/** The routes that `public_routes` allows without credentials. cluster/public_routes.py has the format and the same matching. */
 final class PublicRoutes {
     private static final String ANY = "*";
     private static final List<Entry> ENTRIES = Stream.of(System.getenv().getOrDefault("AETHER_INFRA_PUBLIC_ROUTES", "").split(","))

@@ -66,7 +66,7 @@ final class RequestCounts extends ChannelDuplexHandler {
         }
     }
 
-    /** The line never gets shorter, so it overwrites the previous one in place. That also works while /tmp is full. */
+    /** Writes the counts every second. The line never gets shorter, so it is overwritten in place, even while /tmp is full. */
     private static void publish() {
         while (true) {
             String line = RESPONSES.sum() + " " + ERRORS.sum() + " " + SHED.sum() + "\n";

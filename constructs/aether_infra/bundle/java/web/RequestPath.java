@@ -12,13 +12,13 @@ import org.pragmatica.http.server.RequestContext;
  * @param segments its decoded segments, without the empty ones. A segment can contain a slash
  */
 record RequestPath(String text, List<String> segments) {
-    /** Carries the encoded path, also to another node, if it contains an encoded slash. Aether keeps only the decoded one. */
+    /** Carries a path that has an encoded slash, even to another node, because Aether keeps only the decoded path. */
     static final String HEADER = "x-aether-infra-path";
 
     static RequestPath of(RequestContext request) {
         String text = request.path();
         for (String encoded : request.headers().getAll(HEADER)) {
-            // A node without these repairs passes on whatever a client has sent.
+            // The header is verified, because a node without these repairs forwards whatever a client has sent.
             if (isDecodable(encoded) && decode(encoded).equals(text)) {
                 return new RequestPath(text, split(encoded).stream().map(RequestPath::decode).toList());
             }
@@ -47,12 +47,12 @@ record RequestPath(String text, List<String> segments) {
         }
     }
 
-    /** Whether the path is a published prefix, which ends with a slash, or lies below it. */
+    /** Whether the path equals a published prefix or lies below it. The prefix ends with a slash, which the path may omit. */
     boolean isAtOrBelow(String prefix) {
         return text.startsWith(prefix) || text.length() == prefix.length() - 1 && prefix.startsWith(text);
     }
 
-    /** Whether a router could read it in another way, by decoding, trimming or resolving it. */
+    /** Whether a router could interpret the path differently, by decoding, trimming or normalizing it. */
     boolean isAmbiguous() {
         return text.contains("//") || segments.stream().anyMatch(each -> each.matches("(?s)\\.\\.?|\\s.*|.*\\s|.*[/\\\\?#;%].*"));
     }

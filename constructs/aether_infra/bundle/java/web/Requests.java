@@ -17,10 +17,10 @@ import org.pragmatica.lang.Option;
 import repairs.web.Endpoint.Selection;
 
 /**
- * Selects one route for each request, which decides both the access and the handler.
+ * Selects one route for each request. That route determines both the access policy and the handler.
  *
- * <p>Aether searches three times, by prefix and in different orders: for the policy, the slice and the handler. Its
- * other steps stay, so it still checks the credentials, writes the audit log and counts the request.
+ * <p>Aether searches three times, by prefix and in different orders: for the policy, the slice and the handler. Its other
+ * steps are unchanged, so Aether still checks the credentials, writes the audit log and counts the request.
  */
 public final class Requests {
     /**
@@ -70,13 +70,13 @@ public final class Requests {
         if (remoteRoutes.isEmpty()) {
             return server.globalSecurityPolicy();
         }
-        // Aether takes the shortest prefix, but a receiver without these repairs runs the handler of the longest.
+        // The stricter policy applies: Aether checks the shortest prefix, but an unrepaired receiver runs the longest.
         SecurityPolicy usual = server.resolveEffectivePolicy(method, path, table);
         SecurityPolicy longest = SecurityPolicy.fromString(remoteRoutes.getLast().security());
         return demandOwnKind(longest.strength() > usual.strength() ? longest : usual);
     }
 
-    /** A selected request is never forwarded, because another node could choose another handler. */
+    /** Never forwards a request that matches a local route, because another node could choose another handler. */
     public static void dispatch(
         AppHttpServerImpl server, RequestContext request, ResponseWriter response, RouteTable table, String method, String path, String id
     ) {
@@ -90,12 +90,12 @@ public final class Requests {
         }
     }
 
-    /** The slice and method for which Aether counts the request. */
+    /** Returns the slice and the method under which Aether counts the request. */
     public static Option<?> findMetrics(AppHttpServerImpl server, String method, String path) {
         return server.toResolvedRoute(ROUTING.get().selection().endpoint().info());
     }
 
-    /** The SDK also marks a route as public if routes.toml says nothing, so the cluster must list it too. */
+    /** A public route must also be in `public_routes`, because the SDK marks a route as public if routes.toml sets no policy. */
     private static SecurityPolicy findLocalPolicy(AppHttpServerImpl server, Endpoint endpoint) {
         LocalRouteInfo route = endpoint.info();
         boolean isDeclaredPublic = route.security() instanceof SecurityPolicy.Public;
@@ -106,15 +106,15 @@ public final class Requests {
     }
 
     /**
-     * Each of Aether's validators admits everybody to a route that demands the other kind of credential. Both demand
-     * their own kind for AUTHENTICATED.
+     * Replaces a policy that demands an API key or a token with AUTHENTICATED, for which each validator demands its own kind
+     * of credential. Aether's validators admit everybody to a route that demands the other kind.
      */
     private static SecurityPolicy demandOwnKind(SecurityPolicy policy) {
         boolean namesKind = policy instanceof SecurityPolicy.ApiKeyRequired || policy instanceof SecurityPolicy.BearerTokenRequired;
         return namesKind ? SecurityPolicy.fromString("AUTHENTICATED") : policy;
     }
 
-    /** The prefixes of a path that only other nodes publish, shortest first. */
+    /** Returns the routes that match a path and that only other nodes publish, shortest prefix first. */
     private static List<RouteInfo> listRemoteRoutes(AppHttpServerImpl server, RouteTable table, String method, String path) {
         String normalized = server.normalizePath(path);
         return table.remoteRoutes().stream()

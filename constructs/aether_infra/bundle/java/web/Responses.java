@@ -8,7 +8,7 @@ import io.netty.handler.codec.http.HttpResponse;
 import io.netty.handler.codec.http.HttpResponseStatus;
 import io.netty.handler.codec.http.HttpVersion;
 
-/** What the handlers of a connection share about responses. */
+/** Creates and classifies responses for the Netty handlers of a connection. */
 final class Responses {
     private static final int CONTINUE = 100;
 
@@ -17,7 +17,7 @@ final class Responses {
         return response.status().code() != CONTINUE;
     }
 
-    /** An error after which the connection closes. */
+    /** Returns an error response that also closes the connection. */
     static HttpResponse createProblem(HttpResponseStatus status) {
         byte[] body = ("{\"title\":\"" + status.reasonPhrase() + "\",\"status\":" + status.code() + "}").getBytes(UTF_8);
         HttpResponse response = new DefaultFullHttpResponse(HttpVersion.HTTP_1_1, status, Unpooled.wrappedBuffer(body));
@@ -25,7 +25,7 @@ final class Responses {
         return response;
     }
 
-    /** The response to a request that has not run. */
+    /** Returns the 503 for a request that has not run, so the client may retry it. */
     static HttpResponse createUnavailable() {
         HttpResponse response = createProblem(HttpResponseStatus.SERVICE_UNAVAILABLE);
         response.headers().set("Retry-After", "1");

@@ -7,13 +7,13 @@ import org.pragmatica.consensus.NodeId;
 import org.pragmatica.lang.Cause;
 import org.pragmatica.lang.Promise;
 
-/** Keeps a forwarded request from running twice. Aether sends it to the next node if the first is slow or leaves. */
+/** Keeps a forwarded POST or PATCH from running twice. Aether resends it to the next node if the first node is slow or leaves. */
 public final class Retries {
     private static final Set<String> NOT_IDEMPOTENT = Set.of("POST", "PATCH");
-    /** How the sender reports that the receiver has run nothing. */
+    /** The sending node's error message if the receiver has not run the request. */
     private static final String DECLINED = "Remote processing failed: " + Forwarded.NO_ROUTE;
 
-    /** Aether runs it directly if it could not send the request. */
+    /** Marks a retry that `fail` must check. If the request could not be sent at all, Aether runs the retry directly. */
     private record GuardedRetry(Runnable retry, Promise<?> response) implements Runnable {
         @Override
         public void run() {
@@ -28,7 +28,7 @@ public final class Retries {
         forwarder.forwardToNode(request, response, target, id, onFailure);
     }
 
-    /** A request that was sent has failed. */
+    /** Handles the failure of a request that was sent. A POST or PATCH is retried only if the receiver has not run it. */
     public static void fail(
         HttpForwarder$1httpForwarder forwarder, Cause cause, String correlationId, NodeId target, String id, Runnable retry
     ) {

@@ -22,11 +22,11 @@ import repairs.overload.Ticket;
 
 /** Passes the requests of the application port through the node's {@link Admission}. */
 final class Shedding {
-    /** Marks a rejection, so that it is not counted as an error. */
+    /** Marks a rejection, so that {@link RequestCounts} does not count it as an error. */
     static final String HEADER = "X-Aether-Infra-Shed";
     private static final byte[] REJECTION = "{\"title\":\"Service Unavailable\",\"status\":503}".getBytes(UTF_8);
     private static final ContentType PROBLEM = ContentType.contentType("application/problem+json", ContentCategory.JSON);
-    /** Netty accepts no larger headers. */
+    /** Each waiting request is assumed to have the largest headers that Netty accepts. */
     private static final int BYTES_OF_HEADERS = 8192;
     private static final int CLIENT_ERROR = 400;
     private static final Admission ADMISSION = new Admission(readLimits(), System::nanoTime, Cpu::isBusy);
@@ -35,7 +35,7 @@ final class Shedding {
         Thread.ofPlatform().daemon().name("admission").start(ADMISSION::keepTicking);
     }
 
-    /** Runs the handler now, later or never. Call it on the connection's event loop. */
+    /** Runs the handler, queues the request, or rejects it with 503. The caller must be on the connection's event loop. */
     static void submit(Object route, RequestContext request, NettyResponseWriter response, Consumer<ResponseWriter> handler) {
         var exchange = new Exchange(request, response, handler);
         if (ADMISSION.arrive(exchange, route, EventLoopTurn.isLong(exchange.loop))) {
@@ -101,7 +101,7 @@ final class Shedding {
             return this;
         }
 
-        /** The request gives up its place first, so that its client's next request finds it free. */
+        /** Frees the request's slot before it responds, so that the slot is available for the client's next request. */
         @Override
         public void write(HttpStatus status, byte[] body, ContentType type) {
             ADMISSION.finish(this, Statuses.findExactCode(status.code()) < CLIENT_ERROR);

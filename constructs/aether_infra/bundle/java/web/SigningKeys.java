@@ -12,18 +12,18 @@ import org.pragmatica.aether.http.security.JwksKeyStore;
 import org.pragmatica.aether.http.security.SecurityError;
 import org.pragmatica.lang.Result;
 
-/** Fetches the identity provider's keys in the background. Aether does it on a request's event loop, without a timeout. */
+/** Fetches the identity provider's keys in the background. Aether fetches them on a request's event loop, without a timeout. */
 public final class SigningKeys {
     private static final long TIMEOUT_SECONDS = 10;
-    /** Anybody can send a token that names an unknown key. */
+    /** The minimum time between fetches, because anybody can trigger a fetch with a token that names an unknown key. */
     private static final long PAUSE_MILLIS = 10_000;
     private static final long PAUSE_WITHOUT_KEYS_MILLIS = 1_000;
     private static final Semaphore UNKNOWN_KEYS = new Semaphore(0);
 
-    /** A copy, because Aether empties its own map during a refresh. */
+    /** A copy of Aether's keys, because Aether empties its own map during a refresh. */
     private static volatile Map<String, ?> keys;
 
-    /** The node waits for the first attempt before it opens any port. */
+    /** Makes the first attempt synchronously, so the node opens no port before that attempt has ended. */
     static void start(JwksKeyStore store) {
         fetch(store);
         Thread.startVirtualThread(() -> keepFresh(store));
@@ -38,7 +38,7 @@ public final class SigningKeys {
         return Result.failure(new SecurityError.KeyNotFound("Unknown signing key"));
     }
 
-    /** The timeout of a request would not cover the response's body. */
+    /** Sends a request with an overall timeout. HttpRequest's own timeout would not cover the response's body. */
     public static HttpResponse<?> send(HttpClient client, HttpRequest request, HttpResponse.BodyHandler<?> handler) throws Exception {
         var response = client.sendAsync(request, handler);
         try {

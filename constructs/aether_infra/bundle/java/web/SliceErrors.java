@@ -22,20 +22,20 @@ import repairs.Loaders;
  */
 public final class SliceErrors {
     private static final int UNMAPPED = 500;
-    /** The text of an error on its way to another node. A node without this repair takes all of it for the message. */
+    /** The format `<TYPE STATUS> MESSAGE` of an error between nodes. A node without this repair treats it all as the message. */
     private static final Pattern LABELED = Pattern.compile("(?s)<([^<> ]*) (\\d{3})> (.*)");
 
     /**
-     * An error, as far as `[errors]` needs it.
+     * The properties of an error that `[errors]` needs.
      *
-     * @param type its simple name; empty for a type of Aether, such as a database's error, which no pattern may reveal
-     * @param status what its own slice would respond with
+     * @param type the simple class name; empty for Aether's own types, such as a database error, which no pattern may expose
+     * @param status the HTTP status that the failed slice itself would respond with
      */
     private record Described(String type, int status, String message) implements Cause {}
 
     private record Rule(int status, Pattern type) {}
 
-    /** The rules of each generated router. `app deploy` adds them to its JAR: see applications/error_patterns.py. */
+    /** The rules of each generated router. `app deploy` adds them to the slice's JAR: see applications/error_patterns.py. */
     private static final ClassValue<List<Rule>> RULES = new ClassValue<>() {
         @Override
         protected List<Rule> computeValue(Class<?> router) {
@@ -50,7 +50,7 @@ public final class SliceErrors {
         }
     };
 
-    /** The route's own table comes first, and then that of the slice that has failed. */
+    /** Chooses the status from the `[errors]` table of the route's slice, or else from the table of the slice that has failed. */
     static HttpError map(ErrorMapper mapper, Cause cause) {
         HttpError generated = mapper.map(cause);
         if (generated.status().code() != UNMAPPED) {
@@ -61,7 +61,7 @@ public final class SliceErrors {
         return status == UNMAPPED ? generated : HttpStatus.httpStatus(status).with(error.message());
     }
 
-    /** The text that a node sends for a failed call. A message that looks like a label gets one, so that it cannot choose a status. */
+    /** Returns the text to send for a failed call. A message that resembles a label gets a label, so it cannot fake a status. */
     public static String label(Cause cause) {
         Described error = describe(cause);
         String message = String.valueOf(cause.message());
@@ -90,7 +90,7 @@ public final class SliceErrors {
         return new Described(type.getSimpleName(), status, cause.message());
     }
 
-    /** A generated mapper is a lambda of its router. */
+    /** Returns the status of the first matching rule. A generated mapper is a lambda, so its nest host is the router. */
     private static int match(ErrorMapper mapper, String type, int otherwise) {
         for (Rule rule : RULES.get(mapper.getClass().getNestHost())) {
             if (!type.isEmpty() && rule.type().matcher(type).matches()) {

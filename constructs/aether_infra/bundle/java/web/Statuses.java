@@ -5,7 +5,7 @@ import org.pragmatica.aether.http.AppHttpServerImpl;
 import org.pragmatica.aether.http.handler.HttpResponseData;
 import org.pragmatica.http.server.ResponseWriter;
 
-/** Sends the status that a slice has chosen. Aether's server has an enum of 22 codes, and turns all others into 500. */
+/** Sends the status that a slice has chosen. Aether's server knows only 22 status codes, and turns all others into 500. */
 public final class Statuses {
     private static final ScopedValue<Integer> CHOSEN = ScopedValue.newInstance();
 

@@ -24,13 +24,13 @@ import org.pragmatica.lang.Result;
 public final class Tokens {
     private static volatile String audienceClaim = "aud";
 
-    /** Aether ignores this key. Cognito's access tokens name their audience only in `client_id`. */
+    /** Also reads `audience_claim`, which Aether ignores. Cognito's access tokens name their audience only in `client_id`. */
     public static JwtConfig readSettings(TomlDocument settings, String jwksUrl) {
         audienceClaim = settings.getString("app-http", "audience_claim").or("aud");
         return ConfigLoader.buildJwtConfig(settings, jwksUrl);
     }
 
-    /** Without a URL, Aether would give every caller the role `admin`. */
+    /** Allows only public routes if the mode `jwt` has no `jwks_url`. Aether would give every caller the role `admin`. */
     public static SecurityValidator createValidator(AppHttpConfig config) {
         if (config.securityMode() == SecurityMode.JWT && config.jwtConfig().isEmpty()) {
             JwtSecurityValidator.log.error("[app-http] has security_mode = \"jwt\", but no jwks_url, so only public routes can be called");
@@ -51,7 +51,7 @@ public final class Tokens {
         if (!(notBefore instanceof Number seconds) || seconds.doubleValue() > now + validator.config.clockSkewSeconds()) {
             return Result.failure(new SecurityError.AccessDenied("The token is not valid before " + notBefore));
         }
-        // Aether takes a missing issuer for an empty one, which matches if the setting's variable is empty.
+        // Aether treats a missing issuer as an empty string, which matches if `issuer` comes from an empty variable.
         if (!validator.config.issuer().isEmpty() && claims.get("iss") == null) {
             return Result.failure(new SecurityError.IssuerMismatch("Missing iss claim"));
         }
@@ -66,7 +66,7 @@ public final class Tokens {
         return JwtSecurityValidator.checkAudienceValue(audience, expected, claims);
     }
 
-    /** The JDK reads a token's ECDSA signature as it is. Aether's conversion to DER is wrong for the length of ES512. */
+    /** Lets the JDK read an ECDSA signature in the token's own format. Aether's conversion to DER is wrong for ES512. */
     public static Signature createVerifier(String algorithm) throws NoSuchAlgorithmException {
         return Signature.getInstance(algorithm.endsWith("ECDSA") ? algorithm + "inP1363Format" : algorithm);
     }
@@ -75,7 +75,7 @@ public final class Tokens {
         return signature;
     }
 
-    /** Aether converts any claim to a string and splits that at its commas, also inside a list or an object. */
+    /** Keeps each entry of a list as one role. Aether converts any claim to a string, and splits that string at every comma. */
     public static Set<Role> readRoles(Map<String, Object> claims, String name) {
         Object claim = findClaim(claims, name);
         if (claim instanceof Map<?, ?> access) {
@@ -95,7 +95,7 @@ public final class Tokens {
         return roles;
     }
 
-    /** Dots select nested objects. A name can contain dots too, so the longest one wins at each level. Null if there is none. */
+    /** Returns a claim, or null. Dots select nested objects, but a name can contain dots too, so the longest name wins. */
     private static Object findClaim(Map<?, ?> claims, String path) {
         if (claims.containsKey(path)) {
             return claims.get(path);

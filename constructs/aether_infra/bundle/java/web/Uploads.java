@@ -16,7 +16,7 @@ import java.util.concurrent.atomic.AtomicLong;
  * a few slow clients could then block all others.
  */
 final class Uploads extends ChannelDuplexHandler {
-    /** A body of up to this size always passes. */
+    /** A body of up to this size is never rejected. */
     private static final int SMALL_BYTES = 16 * 1024;
     private static final AtomicLong TOTAL_BYTES = new AtomicLong();
 
@@ -25,11 +25,11 @@ final class Uploads extends ChannelDuplexHandler {
     private long receivedBytes;
     /** This connection's share of the total. */
     private long countedBytes;
-    /** It is false once Netty has rejected the body as oversized, and discards the rest. */
+    /** Whether the aggregator is collecting a body. This is false once Netty has rejected the body as oversized. */
     private boolean isBuffering;
     private boolean isShedding;
 
-    /** The limit leaves room for as many bodies of the largest size. */
+    /** All unfinished uploads together may use the memory of `limit` bodies of the maximum size. */
     Uploads(HttpObjectAggregator aggregator, int limit) {
         this.aggregator = aggregator;
         maxTotalBytes = (long) limit * aggregator.maxContentLength();
@@ -53,7 +53,7 @@ final class Uploads extends ChannelDuplexHandler {
             return;
         }
         ReferenceCountUtil.release(message);
-        // A client that is still sending would get a reset instead of the response.
+        // The response waits for the end of the body, because a client that is still sending would only see a TCP reset.
         if (message instanceof LastHttpContent) {
             HttpResponse response = Responses.createUnavailable();
             response.headers().set(Shedding.HEADER, "1");
