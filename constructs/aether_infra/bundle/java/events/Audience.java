@@ -10,16 +10,16 @@ import org.pragmatica.cluster.state.kvstore.KVStore;
 import repairs.events.Version.Source;
 
 /**
- * The slices that must get a publisher's events if they subscribe, whether or not they run.
+ * The slices that must get a publisher's events if they subscribe, whether or not they are running.
  *
- * <p>They are those of one version of each application: the publisher's own, and the recorded version of the others. So a
- * release can add, remove or rename a subscriber while both versions run.
+ * <p>The slices come from one version of each application: the publisher's own version, and the recorded version of every
+ * other application. A release can therefore add, remove or rename a subscriber while both versions run.
  *
- * @param slices the publisher's own come first
- * @param stoppingSlices those that stop together with the publisher, and still take its last events
+ * @param slices all of those slices, starting with those of the publisher's application
+ * @param stoppingSlices the slices that are stopping together with the publisher, and still receive its last events
  */
 record Audience(Set<String> slices, Set<String> stoppingSlices) {
-    /** The last known version of each slice that has started here. A slice outlives both its blueprint and its announcement. */
+    /** The last known application version of each local slice, which can still run after the cluster has removed that version. */
     private static final Map<String, Version> OWN_VERSIONS = new ConcurrentHashMap<>();
 
     static Audience of(String publisher, KVStore store) {
@@ -34,23 +34,23 @@ record Audience(Set<String> slices, Set<String> stoppingSlices) {
             if (other.source == Source.RECORD) {
                 slices.addAll(other.slices);
             } else {
-                // The first deployment of an application must not fail the publishers of others.
+                // Only running slices count, so that an application's first deployment fails no publisher of another one.
                 Slices.listRunning().stream().map(each -> each.artifact().asString()).filter(other.slices::contains).forEach(slices::add);
             }
         }
         return new Audience(slices, own.hasBlueprint ? Set.of() : own.slices);
     }
 
-    /** Notes that a slice has started, and returns all slices of its version. */
+    /** Registers a slice that has started, and returns all slices of its application version. */
     static Set<String> addPublisher(String slice, KVStore store) {
         Collection<Version> versions = VersionReader.read(store);
         OWN_VERSIONS.remove(slice);
-        // A slice that does not restart may have moved on to another version since its last event.
+        // A release may have moved an unchanged slice to another version since that slice last published an event.
         OWN_VERSIONS.keySet().forEach(each -> findOwnVersion(each, versions));
         return findOwnVersion(slice, versions).slices;
     }
 
-    /** A slice that a release leaves unchanged is in both versions. It belongs to the recorded one, unless that has stopped. */
+    /** An unchanged slice is in both versions of a release. It belongs to the recorded version, unless that one has stopped. */
     private static Version findOwnVersion(String publisher, Collection<Version> versions) {
         Version own = null;
         for (Version each : versions) {

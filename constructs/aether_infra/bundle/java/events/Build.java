@@ -6,7 +6,7 @@ import org.pragmatica.aether.artifact.Artifact;
 import org.pragmatica.aether.deployment.node.NodeDeploymentManager$NodeDeploymentState$ActiveNodeDeploymentState.SubscriptionManifestEntry;
 import org.pragmatica.aether.slice.MethodName;
 
-/** One version of a slice, with its subscriptions. All builds of a subscriber have the same name. */
+/** One version of a slice, with its subscriptions. `name` omits the version, so it is the same for all builds of a slice. */
 record Build(Artifact artifact, String name, List<SubscriptionManifestEntry> subscriptions) {
     /** During a release, the CLI of Aether Infra 0.14.0 runs a second build of each slice under this prefix. */
     private static final Pattern COPY_PREFIX = Pattern.compile("^copy-[0-9a-f]{6}\\.");
@@ -19,7 +19,7 @@ record Build(Artifact artifact, String name, List<SubscriptionManifestEntry> sub
         return !methodsFor(topic).isEmpty();
     }
 
-    /** Two tables can name the same topic. */
+    /** Returns each subscribing method once, even if two tables of resources.toml subscribe it to the same topic. */
     List<MethodName> methodsFor(String topic) {
         return subscriptions.stream()
             .filter(each -> each.topicName().equals(topic))

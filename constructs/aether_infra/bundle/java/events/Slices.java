@@ -28,21 +28,21 @@ import repairs.StoppedSlices;
 /**
  * What this node knows about each slice: whether it runs here, and to which topics it subscribes.
  *
- * <p>Aether's own list of subscriptions lacks a slice until it has started, and again as soon as any node unloads it.
+ * <p>Aether's own list of subscriptions omits a slice until it has started, and drops it as soon as any node unloads it.
  */
 public final class Slices {
     private static final Map<String, Promise<Build>> BUILDS = new ConcurrentHashMap<>();
 
     private static volatile NodeDeploymentManager$NodeDeploymentState$ActiveNodeDeploymentState node;
 
-    /** Aether calls this when a slice has started, before it can publish. */
+    /** Records a slice's subscriptions. Aether calls this hook when the slice has started, before it can publish. */
     public static synchronized void register(
         InvocationHandler handler, Artifact slice, SliceBridge bridge, NodeDeploymentManager$NodeDeploymentState$ActiveNodeDeploymentState state
     ) {
         node = state;
         var build = new Build(slice, state.readSubscriptionsFromManifest(((DefaultSliceBridge) bridge).slice()));
         Set<String> siblings = Audience.addPublisher(slice.asString(), store());
-        // A sibling that has yet to start may have another JAR than the last slice with the same coordinates.
+        // Forget the siblings that are not running, because they may start from a new JAR with the same coordinates.
         BUILDS.entrySet().removeIf(each -> siblings.contains(each.getKey())
             && !(hasSucceeded(each.getValue()) && isRunning(each.getValue().await().unwrap())));
         BUILDS.put(slice.asString(), Promise.success(build));
@@ -53,7 +53,7 @@ public final class Slices {
         return node.kvStore();
     }
 
-    /** Reads the JAR of a slice that has not started on this node. The next call repeats a read that has failed. */
+    /** Returns a slice's build, from its JAR if the slice has not started on this node. The next call retries a failed read. */
     static Promise<Build> find(String slice) {
         return BUILDS.compute(slice, (_, known) -> known != null && (!known.isResolved() || hasSucceeded(known)) ? known : read(slice));
     }

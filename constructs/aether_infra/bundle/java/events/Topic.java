@@ -15,10 +15,10 @@ import org.pragmatica.lang.Result;
 import org.pragmatica.lang.utils.Causes;
 
 /**
- * Delivers an event to one build of each subscriber, and confirms it only if all of them have succeeded.
+ * Delivers an event to one build of each subscriber, and confirms the event only if all subscribers have succeeded.
  *
- * <p>Aether delivers an event to every build that happens to be registered, and confirms it whatever happens. Here,
- * {@link Audience} says which slices should run, and {@link Build} says which of them subscribe.
+ * <p>Aether delivers an event to every build that happens to be registered, and always confirms it. In this class, {@link
+ * Audience} lists the slices that should run, and {@link Build} tells which of them subscribe.
  */
 public final class Topic implements Publisher {
     private final String topic;
@@ -33,7 +33,7 @@ public final class Topic implements Publisher {
         return publisher.async().map(Topic::new);
     }
 
-    /** A subscriber that calls its publisher starts in a later stage. `app deploy` checks the whole application. */
+    /** Skips Aether's check for subscribers, which may start in a later stage. `app deploy` checks the whole application. */
     public static Result<?> acceptStage(List<?> slices) {
         return Result.success(slices);
     }
@@ -71,7 +71,7 @@ public final class Topic implements Publisher {
                 receivers.put(build.name(), build);
             }
         }
-        // If a subscriber is missing, none gets the event, so that the publisher can safely try again.
+        // If a subscriber is missing, no subscriber gets the event, so that the publisher can safely retry.
         if (receivers.isEmpty() || !missing.isEmpty()) {
             String names = missing.isEmpty() ? "" : ": " + String.join(", ", missing);
             return Promise.failure(Causes.cause("No running subscriber for the topic " + topic + names));
@@ -89,7 +89,7 @@ public final class Topic implements Publisher {
         for (Build build : receivers) {
             for (MethodName method : build.methodsFor(topic)) {
                 Promise<?> delivery = deliver(build, method, event);
-                // It also waits after a failure, so that a retry does not overtake the first attempt.
+                // The confirmation waits for all deliveries even after a failure, so that a retry cannot overtake one.
                 Promise<?> earlier = confirmation;
                 confirmation = delivery.fold(_ -> earlier.flatMap(_ -> delivery));
             }
@@ -97,7 +97,7 @@ public final class Topic implements Publisher {
         return confirmation;
     }
 
-    /** The publisher's client must not get a subscriber's error as its own: other subscribers may have succeeded. */
+    /** Wraps a subscriber's error, whose status must not reach the publisher's client: other subscribers may have succeeded. */
     private Promise<?> deliver(Build build, MethodName method, Object event) {
         Promise<Object> call = invoker.invoke(build.artifact(), method, event, TopicPublisher.UNIT_TYPE_TOKEN);
         return call.fold(result -> result instanceof Result.Failure<?> failure

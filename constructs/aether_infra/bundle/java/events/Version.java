@@ -3,15 +3,15 @@ package repairs.events;
 import java.util.LinkedHashSet;
 import java.util.Set;
 
-/** One version of an application. Two that have the same id cannot be told apart, so they count as one with the slices of both. */
+/** One version of an application. Two versions with the same id are indistinguishable, so their slices are merged. */
 final class Version {
-    /** What has first named a version. */
+    /** The first of these sources that lists the version. */
     enum Source {
-        /** It should run. */
+        /** The record of the desired applications lists the version, so it should run. */
         RECORD,
-        /** It is starting, and replaces the recorded version if that succeeds. */
+        /** A release is starting the version, which replaces the recorded version if the release succeeds. */
         ANNOUNCEMENT,
-        /** It is about to stop, or another tool has deployed it. A blueprint lacks the slices of later stages. */
+        /** The version is about to stop, or another tool has deployed it. A blueprint omits the slices of later stages. */
         BLUEPRINT
     }
 

@@ -16,17 +16,17 @@ import org.pragmatica.aether.slice.kvstore.AetherValue.ConfigValue;
 import org.pragmatica.cluster.state.kvstore.KVStore;
 import repairs.events.Version.Source;
 
-/** Lists the versions of the applications on this node. Aether cannot tell a deleted application from one that has stopped. */
+/** Lists the application versions on this node. Aether alone cannot tell a deleted application from a stopped one. */
 final class VersionReader {
-    /** A worker's own store has no record. The scripts in supervisor/standalone/ describe the files that it has instead. */
+    /** A worker's store has no record, so the versions come from the files in this directory: see supervisor/standalone/. */
     private static final Path WORKER = Path.of(System.getProperty("aether-infra.worker", "/tmp/worker"));
 
-    /** A node erases its state when it loses the quorum or copies that of a peer, while requests are still in progress. */
+    /** Used for requests in progress while the store is empty: after a loss of the quorum, or while a peer's state is copied. */
     private static volatile String lastRecord = "";
 
     private final Map<String, Version> versions = new LinkedHashMap<>();
 
-    /** The versions of one application are in the order of their sources. */
+    /** Returns all versions. Those of one application are in the order of {@link Source}. */
     static Collection<Version> read(KVStore store) {
         var reader = new VersionReader();
         String record = readKey(store, protocol.Protocol.KEY_DESIRED);
@@ -60,7 +60,7 @@ final class VersionReader {
         }
     }
 
-    /** A worker that already serves follows the record with a delay, so a change counts once the worker has made it. */
+    /** A serving worker follows the record with a delay, so a change counts only once the worker has applied it. */
     private void addFromWorker() {
         boolean hasStarted = Files.exists(WORKER.resolve("generation"));
         try (var applications = Files.newDirectoryStream(WORKER, each -> each.getFileName().toString().contains(":"))) {
@@ -85,7 +85,7 @@ final class VersionReader {
         }
     }
 
-    /** Each line is `ID ARTIFACT STAGE SHA1`. A library has no stage. */
+    /** Each line is `ID ARTIFACT STAGE SHA1`. Libraries, whose stage is "-", are skipped. */
     private void addLines(List<String> lines, Source source) {
         for (String line : lines) {
             String[] fields = line.split(" ");

@@ -19,7 +19,7 @@ import org.pragmatica.cluster.state.kvstore.KVStoreNotification.ValueRemove;
 import org.pragmatica.consensus.NodeId;
 import org.pragmatica.lang.Promise;
 
-/** Lets a node forward the requests for a slice that it lacks. When any slice stops, Aether forgets all routes of that node. */
+/** Lets a node forward requests for a slice that it lacks. Aether forgets all routes of a node when any of its slices stops. */
 public final class RemoteRoutes {
     private static final Map<NodeRoutesKey, NodeRoutesValue> PUBLISHED = new ConcurrentHashMap<>();
     private static volatile AppHttpServerImpl server;
@@ -29,7 +29,7 @@ public final class RemoteRoutes {
         return registry.allRoutes();
     }
 
-    /** The table omits the routes that this node serves. Aether would add them only once the stop has been written. */
+    /** Forwards a stopped slice's requests at once. Aether would rebuild its route table only after the stop has been written. */
     public static Promise<?> stopServing(HttpRoutePublisherImpl publisher, Artifact slice, List<?> routes) {
         if (server != null) {
             server.rebuildRouter();

@@ -21,10 +21,10 @@ import org.pragmatica.cluster.state.kvstore.KVStoreNotification.ValueRemove;
 import org.pragmatica.lang.Option;
 
 /**
- * Lets two versions of an application run side by side. A slice runs for as long as a blueprint lists it.
+ * Lets two versions of an application run side by side. A slice runs for as long as any blueprint lists it.
  *
- * <p>Aether keeps one target for all versions of a slice. It stops the old version as soon as that target changes, and
- * every version when a blueprint is deleted or fails.
+ * <p>Aether keeps one target (a version and a number of instances) for all versions of a slice. Aether stops the old version
+ * as soon as that target changes, and stops every version when a blueprint is deleted or fails.
  */
 public final class Versions {
     private static final ScopedValue<Boolean> MAY_OVERLAP = ScopedValue.newInstance();
@@ -33,12 +33,12 @@ public final class Versions {
         ScopedValue.where(MAY_OVERLAP, isAnnounced(leader, key.blueprintId())).run(() -> leader.handleAppBlueprintChange(key, value));
     }
 
-    /** Aether ignores a blueprint unless this holds for the owners of all versions of its slices. */
+    /** Whether a new blueprint may run a slice that another blueprint owns. If not, Aether ignores the new blueprint. */
     public static boolean mayShare(BlueprintId owner, Object applied) {
         return owner.equals(applied) || MAY_OVERLAP.get() && owner.artifact().base().matches(((BlueprintId) applied).artifact());
     }
 
-    /** Consensus can repeat the write of a blueprint after its deletion, which must not bring that version back. */
+    /** Whether a version is being released or is the current one. A repeated write of a deleted blueprint must not restart it. */
     private static boolean isAnnounced(Active leader, BlueprintId id) {
         String name = id.artifact().asString();
         return leader.topologyManager().clusterSize() == 1
@@ -51,7 +51,7 @@ public final class Versions {
         return stored.isEmpty() ? "" : ((ConfigValue) stored.unwrap()).value();
     }
 
-    /** Aether leaves the other versions alone during one of its own rolling updates. */
+    /** Keeps the other version running by simulating a rolling update of Aether's own, during which Aether stops no version. */
     static void changeTarget(Active leader, SliceTargetKey key, SliceTargetValue target) {
         boolean keepsOthers = hasOtherOwner(leader, key, target.owningBlueprint()) && leader.activeRoutings().add(key.artifactBase());
         try {
@@ -78,7 +78,7 @@ public final class Versions {
         leader.handleAppBlueprintRemoval(key);
     }
 
-    /** A leader that dies can miss a change of a blueprint. The next one would keep the slices and targets as they are. */
+    /** Stops the slices of deleted blueprints, and restores missing targets. A leader that died may have missed those changes. */
     public static void removeOrphans(Active leader) {
         release(leader, owner -> Targets.isDeleted(leader, owner));
         for (Blueprint slice : leader.blueprints().values()) {
@@ -90,7 +90,7 @@ public final class Versions {
         leader.cleanupOrphanedSliceEntries();
     }
 
-    /** Stops the slices of some owners that no other blueprint lists, and gives each target to the version that remains. */
+    /** Stops the slices whose owner is gone, unless another blueprint lists them, and sets each target to the version left. */
     private static void release(Active leader, Predicate<Option<BlueprintId>> isGone) {
         var targets = new ArrayList<KVCommand>();
         for (Blueprint slice : List.copyOf(leader.blueprints().values())) {
@@ -118,7 +118,7 @@ public final class Versions {
         return null;
     }
 
-    /** A late or repeated removal of a target would stop every version of its slice. */
+    /** Restores a removed target if a version still needs it. A late or repeated removal would stop every version. */
     public static void removeTarget(ClusterDeploymentState state, ValueRemove removal) {
         if (state instanceof Active leader && Targets.restore(leader, (SliceTargetKey) removal.cause().key()) instanceof KVCommand.Put put) {
             leader.submitBatch(List.of(put));
@@ -127,7 +127,7 @@ public final class Versions {
         }
     }
 
-    /** Deletes a starting blueprint whose slice runs nowhere. Aether would also stop it if a single node fails later. */
+    /** Deletes a starting blueprint only if the failed slice runs on no node. Aether would stop it if just one node fails. */
     public static void rollBack(Active leader, Artifact failed) {
         Blueprint slice = leader.blueprints().get(failed);
         if (slice != null && !slice.owner().isEmpty() && !leader.isDependencyActive(failed)
