@@ -19,7 +19,7 @@ record Build(Artifact artifact, String name, List<SubscriptionManifestEntry> sub
         return !methodsFor(topic).isEmpty();
     }
 
-    /** Returns each subscribing method once, even if two tables of resources.toml subscribe it to the same topic. */
+    /** Returns each subscribing method once, even if two tables of the settings name the same topic. */
     List<MethodName> methodsFor(String topic) {
         return subscriptions.stream()
             .filter(each -> each.topicName().equals(topic))

@@ -60,7 +60,7 @@ public final class RemoteRoutes {
         return remaining;
     }
 
-    /** Aether keeps the first policy of a route for as long as the route exists, which is now longer than its version. */
+    /** Replaces a policy that no slice publishes any more. Aether keeps a route's first policy, even after a release. */
     private static RouteInfo updatePolicy(RouteInfo route) {
         String policy = route.security();
         for (NodeRoutesValue slice : PUBLISHED.values()) {
