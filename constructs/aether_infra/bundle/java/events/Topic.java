@@ -17,8 +17,8 @@ import org.pragmatica.lang.utils.Causes;
 /**
  * Delivers an event to one build of each subscriber, and confirms the event only if all subscribers have succeeded.
  *
- * <p>Aether delivers an event to every build that happens to be registered, and always confirms it. In this class, {@link
- * Audience} lists the slices that should run, and {@link Build} tells which of them subscribe.
+ * <p>Aether delivers an event to every build that happens to be registered, and always confirms it. In this class,
+ * {@link Audience} lists the slices that should run, and {@link Build} tells which of them subscribe.
  */
 public final class Topic implements Publisher {
     private final String topic;

@@ -10,10 +10,10 @@ import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 
 /**
- * Decides when each request of a node starts, and which ones are rejected. All times are in nanoseconds.
+ * Decides when each request on a node starts, and which requests are rejected. All times are in nanoseconds.
  *
- * <p>A request passes two lines. At the entrance, it waits for a place under `max_concurrent_requests`. It then waits
- * until its {@link Route} has room. Without overload, both lines are empty.
+ * <p>A request passes two queues ({@link Line}). At the entrance, it waits for a slot under `max_concurrent_requests`. It
+ * then waits until its {@link Route} has room. Without overload, both queues are empty.
  *
  * <p>This object's lock also guards the routes and the tickets.
  */
@@ -33,8 +33,8 @@ public final class Admission {
 
     /**
      * @param maxConcurrent 0 for no fixed limit
-     * @param timeout the client has got status 504 by then
-     * @param maxBytes for all waiting requests together
+     * @param timeout how long a request may keep its slot. With a fixed limit, its client then gets 504
+     * @param maxBytes the memory that all waiting requests together may hold
      */
     public record Limits(int maxConcurrent, long timeout, long maxBytes, int processors) {}
 
@@ -80,7 +80,7 @@ public final class Admission {
         return false;
     }
 
-    /** A started request has its response. Further calls have no effect. */
+    /** Records that a started request has its response, and frees its slot. Further calls have no effect. */
     public synchronized void finish(Ticket ticket, boolean isSuccess) {
         long now = clock.getAsLong();
         if (admitted.remove(ticket)) {
@@ -92,7 +92,7 @@ public final class Admission {
         }
     }
 
-    /** Never returns. No event tells when a thread starts to wait for I/O, so the lines are also checked regularly. */
+    /** Checks the lines regularly, and never returns. Polling is needed because no event signals that a thread waits for I/O. */
     public void keepTicking() {
         while (true) {
             awaitWaiting();
@@ -140,7 +140,7 @@ public final class Admission {
         ticket.reject();
     }
 
-    /** A handler that never responds must not keep its place, and a request must not start after its 504. */
+    /** Drops timed-out requests: a handler that never responds must not keep its slot, and no request may start after its 504. */
     private void forgetUnanswered(long now) {
         while (!admitted.isEmpty() && now - admitted.getFirst().arrivedAt > limits.timeout()) {
             Ticket oldest = admitted.removeFirst();
@@ -150,7 +150,7 @@ public final class Admission {
         }
     }
 
-    /** The line that holds the most memory pays, so that a flood leaves room for the other routes. */
+    /** Rejects the newest requests of the line that holds the most memory, so that a flood leaves room for the other routes. */
     private void limitMemory() {
         while (true) {
             Line largest = entrance;
@@ -178,7 +178,7 @@ public final class Admission {
                 wait();
             }
         } catch (InterruptedException _) {
-            // Requests depend on this thread for as long as the JVM runs.
+            // The interrupt is ignored, because requests depend on this thread for as long as the JVM runs.
         }
     }
 

@@ -6,15 +6,15 @@ import static repairs.overload.Admission.SECOND;
 /**
  * Limits a route's running requests while they queue inside the application, for example for database connections.
  *
- * <p>A dependency that gets slower looks like such a queue, so a limit begins as an experiment that only delays
- * requests. Behind a queue, fewer requests get faster responses at the same rate. Otherwise the rate falls, and the
- * limit ends.
+ * <p>A dependency that slows down looks like such a queue, so a limit begins as an experiment that only delays requests. If
+ * there is a queue, the limit lowers the latency without lowering the throughput. Otherwise the throughput falls, and the
+ * limit is lifted.
  */
 final class Backlog {
-    /** No experiment begins unless the running requests need at least so long at the current rate. */
+    /** An experiment begins only if the running requests would need at least this long to finish at the current rate. */
     private static final long LONG_BACKLOG = 5 * SECOND;
     private static final long SLACK = 300 * MILLISECOND;
-    /** The requests that a failed experiment has delayed get so long to start. */
+    /** After a limit is lifted, the requests that it has delayed have this long to start before any is rejected. */
     private static final long CATCH_UP = 2 * SECOND;
     private static final int RESPONSES_PER_REVIEW = 10;
     /** Ending a limit in a flood lets all waiting requests in, so a short stall must not end it. */
@@ -45,7 +45,7 @@ final class Backlog {
         }
     }
 
-    /** Whether requests may be waiting only because of a wrong guess. */
+    /** Whether requests may be waiting only because of a limit that has not helped yet, or that has just been lifted. */
     boolean isInDoubt(long now) {
         return limit == null ? now - doubtfulUntil < 0 : !limit.hasHelped;
     }
@@ -61,7 +61,7 @@ final class Backlog {
         }
     }
 
-    /** By Little's law, it admits as many requests as the route answers within the target latency. */
+    /** Admits as many concurrent requests as the route completes within the target latency (Little's law). */
     private static final class Limit {
         private final long target;
         private final double firstRate;

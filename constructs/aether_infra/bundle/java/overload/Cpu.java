@@ -5,13 +5,13 @@ import java.io.FileInputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 
-/** Asks Linux whether this process lacks CPU time. Utilization cannot tell, because a container may get less than its limit. */
+/** Checks whether this process lacks CPU time. Utilization would not show that, as a container may get less than its limit. */
 public final class Cpu {
     private static final File THREADS = new File("/proc/self/task");
     /** The state follows the thread's id and its name of at most 15 bytes: see proc_pid_stat(5). */
     private static final int START_OF_STAT = 32;
 
-    /** Whether more threads are runnable than the processors can run, besides the caller. False on other systems. */
+    /** Whether more threads are runnable than there are processors, not counting the caller. Always false outside Linux. */
     public static boolean isBusy() {
         File[] threads = THREADS.listFiles();
         if (threads == null) {

@@ -3,10 +3,10 @@ package repairs.overload;
 import java.util.concurrent.Executor;
 
 /**
- * Tells whether an event loop can afford to run a handler itself, as Aether does.
+ * Tells whether an event loop has the time to run a handler on its own thread, as Aether always does.
  *
- * <p>In each turn, a loop reads all requests that have arrived. If their handlers are slow, the next requests queue
- * unseen in the sockets, together with the health checks, and the next turn is longer still.
+ * <p>In each iteration (a turn), a loop reads all requests that have arrived. If their handlers are slow, later requests and
+ * health checks wait unnoticed in the sockets, and the next turn takes even longer.
  */
 public final class EventLoopTurn {
     private static final ThreadLocal<EventLoopTurn> CURRENT = ThreadLocal.withInitial(EventLoopTurn::new);

@@ -2,7 +2,7 @@ package repairs.overload;
 
 import java.util.ArrayDeque;
 
-/** Waiting requests, oldest first, and the memory that they hold. */
+/** A queue of waiting requests, oldest first, and the memory that they hold. */
 final class Line {
     private final ArrayDeque<Ticket> tickets = new ArrayDeque<>();
     private long bytes;
@@ -24,7 +24,7 @@ final class Line {
         return newest;
     }
 
-    /** How long the oldest request has waited, or 0. */
+    /** Returns how long the oldest request has waited, or 0 if the line is empty. */
     long longestWait(long now) {
         return tickets.isEmpty() ? 0 : now - tickets.getFirst().arrivedAt;
     }

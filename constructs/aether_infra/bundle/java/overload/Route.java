@@ -20,13 +20,13 @@ final class Route {
     private static final long CALM = SECOND;
     /** Without overload, so many times more requests may compute, so that a few long ones do not block the short ones. */
     private static final int HEADROOM = 4;
-    /** The search for computing requests gives up after so many others, because thousands may be waiting for I/O. */
+    /** The search for computing requests stops after this many others, because thousands may be waiting for I/O. */
     private static final int MAX_SKIPPED = 256;
 
     final Line line = new Line();
     private final SequencedSet<Ticket> running = new LinkedHashSet<>();
     private final Backlog backlog;
-    /** So many computing requests keep all processors busy. */
+    /** This many computing requests keep all processors busy. A request is computing while one of its threads is runnable. */
     private final int fewestComputing;
     private int mostComputing;
     private long overloadedUntil;
@@ -70,7 +70,7 @@ final class Route {
         }
     }
 
-    /** Returns false if the request has not started. */
+    /** Stops tracking a running request. Returns false if the request has not started. */
     boolean forget(Ticket ticket) {
         return running.remove(ticket);
     }

@@ -13,7 +13,7 @@ public final class Tasks {
 
     private final Queue<Thread> threads = new ConcurrentLinkedQueue<>();
 
-    /** Aether's executor starts a virtual thread for each asynchronous step of a promise. */
+    /** Attributes an asynchronous step of a promise to the current request. Aether starts a virtual thread for each step. */
     public static Future<?> submit(ExecutorService executor, Callable<?> step) {
         if (!CURRENT.isBound()) {
             return executor.submit(step);
@@ -27,7 +27,7 @@ public final class Tasks {
         ScopedValue.where(CURRENT, this).run(handler);
     }
 
-    /** The caller may be working for another request, so the new thread inherits nothing from it. */
+    /** Runs a handler on a new thread, which inherits no thread-locals, because the caller may be working for another request. */
     public void start(Runnable handler) {
         start(Thread.ofVirtual().inheritInheritableThreadLocals(false), handler);
     }

@@ -1,6 +1,6 @@
 package repairs.overload;
 
-/** A request, as the admission sees it. It is either started or rejected, once. Neither method may block. */
+/** A request that {@link Admission} either starts or rejects, exactly once. Neither `start` nor `reject` may block. */
 public abstract class Ticket {
     final long bytes;
     Route route;

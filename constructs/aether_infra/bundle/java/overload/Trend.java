@@ -4,10 +4,10 @@ import static repairs.overload.Admission.MILLISECOND;
 import static repairs.overload.Admission.SECOND;
 
 /**
- * Recognizes the responses of a growing queue.
+ * Detects a growing queue inside the application from the latencies of a route's responses.
  *
- * <p>Slow responses are no evidence. Behind a growing queue, the responses of one moment all take about equally long,
- * even the fastest one gets slower several times in a row, and ever more requests run.
+ * <p>Slow responses alone prove nothing. Behind a growing queue, the responses in one window have similar latencies, the
+ * lowest latency rises several times in a row (each rise is a step), and the number of running requests grows.
  */
 final class Trend {
     private static final long WINDOW = 150 * MILLISECOND;
@@ -38,7 +38,7 @@ final class Trend {
         stepAt = now;
     }
 
-    /** Returns null unless this response completes a further step of a growth. An error can be fast despite a queue. */
+    /** Returns null unless this response completes another step of a growth. Errors are no samples: they may skip the queue. */
     Growth observe(long latency, boolean isSuccess, int running, long now) {
         responses++;
         if (isSuccess) {
