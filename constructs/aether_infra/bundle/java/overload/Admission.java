@@ -20,13 +20,13 @@ import java.util.function.LongSupplier;
 public final class Admission {
     static final long MILLISECOND = 1_000_000;
     static final long SECOND = 1000 * MILLISECOND;
-    /** How long a request waits at the entrance, or for an overloaded route. */
+    /** The longest wait at the entrance, or in the line of an overloaded route. */
     static final long SHORT_WAIT = 250 * MILLISECOND;
     /** A route whose requests wait longer may be overloaded. */
     private static final long LONG_WAIT = 3 * SECOND;
-    /** A new JVM falls behind an ordinary load, and catches up once it has compiled the path of a request. */
+    /** A new JVM falls behind even under normal load, and catches up once the JIT has compiled the code for requests. */
     private static final long LONG_WAIT_WHILE_COLD = 8 * SECOND;
-    /** The warm-up ends so long after the first responses. */
+    /** The warm-up ends this long after the node has sent FIRST_RESPONSES responses. */
     private static final long WARM_UP = 20 * SECOND;
     private static final int FIRST_RESPONSES = 100;
     private static final long TICK = 10 * MILLISECOND;
@@ -57,7 +57,7 @@ public final class Admission {
         this.nextCpuCheck = clock.getAsLong();
     }
 
-    /** Returns true if the caller must run the handler itself, which an event loop does unless it is behind. */
+    /** Returns true if the calling event loop must run the handler itself. Otherwise the ticket is started or rejected. */
     public synchronized boolean arrive(Ticket ticket, Object routeName, boolean isLoopBehind) {
         long now = clock.getAsLong();
         ticket.arrivedAt = now;

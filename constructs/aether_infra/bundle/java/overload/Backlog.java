@@ -17,7 +17,7 @@ final class Backlog {
     /** After a limit is lifted, the requests that it has delayed have this long to start before any is rejected. */
     private static final long CATCH_UP = 2 * SECOND;
     private static final int RESPONSES_PER_REVIEW = 10;
-    /** Ending a limit in a flood lets all waiting requests in, so a short stall must not end it. */
+    /** The number of unexpected rates in a row that lift a limit. A short stall must not let a whole flood in at once. */
     private static final int MAX_ODD_RATES = 3;
 
     private Trend trend;

@@ -14,7 +14,7 @@ public final class EventLoopTurn {
     private boolean hasBegun;
     private long begunAt;
 
-    /** Call it on the loop's thread. */
+    /** The caller must be on the loop's thread. */
     public static boolean isLong(Executor loop) {
         EventLoopTurn turn = CURRENT.get();
         long now = System.nanoTime();

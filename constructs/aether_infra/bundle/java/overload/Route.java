@@ -13,12 +13,12 @@ import java.util.function.Consumer;
  * <p>A request waits only if starting it would not get more work done: while enough requests of its route compete for
  * the CPU, or while they queue inside the application (see {@link Backlog}). Requests that wait for I/O are not limited.
  *
- * <p>Waiting is harmless, so a burst is served whole. The route is overloaded only if its line is seconds long and it
- * still falls behind. As in CoDel, requests then wait only briefly, until the route is idle or has rejected none for a while.
+ * <p>Waiting is harmless, so a burst is served completely. The route is overloaded only if requests wait for seconds and it
+ * still falls behind. As in CoDel, requests then wait only briefly, until the route is idle or stops rejecting.
  */
 final class Route {
     private static final long CALM = SECOND;
-    /** Without overload, so many times more requests may compute, so that a few long ones do not block the short ones. */
+    /** Without overload, this factor allows more computing requests, so that a few long requests do not block the short ones. */
     private static final int HEADROOM = 4;
     /** The search for computing requests stops after this many others, because thousands may be waiting for I/O. */
     private static final int MAX_SKIPPED = 256;
@@ -34,7 +34,7 @@ final class Route {
 
     private long sampledAt;
     private int sampledUnfinished;
-    /** The waiting and running requests one to two seconds ago. */
+    /** The number of waiting and running requests one to two seconds ago. */
     private int earlierUnfinished;
 
     Route(int processors, long now) {
@@ -51,7 +51,7 @@ final class Route {
         return line.isEmpty() && !isOverloaded(now) && hasRoom(now);
     }
 
-    /** An event loop that gets too little of the CPU cannot even reject the requests. */
+    /** Lets fewer requests compute for a while, because an event loop that lacks CPU time cannot even reject requests. */
     void yieldToEventLoop(long now) {
         yieldingUntil = now + CALM;
     }
@@ -99,12 +99,12 @@ final class Route {
         }
     }
 
-    /** A line that has no memory left cannot grow, although the route falls behind. */
+    /** Counts a rejection for lack of memory as growth, because a full line cannot grow although the route falls behind. */
     void noteOverflow() {
         earlierUnfinished = 0;
     }
 
-    /** Java also calls a thread runnable while it blocks in native code, for example to read a file. */
+    /** Whether to verify that the CPU is busy. Java also reports a thread as runnable while it blocks in native code. */
     boolean needsCpuCheck(long now) {
         return !isOverloaded(now) && areComputing(mostComputing);
     }

@@ -100,7 +100,7 @@ public final class Connections {
             context.fireChannelRead(message);
         }
 
-        /** Aether logs a stack trace for each reset connection. When clients give up on a busy node, that keeps it busy. */
+        /** Closes a reset connection silently. Aether logs a stack trace for each, which adds load when clients give up. */
         @Override
         public void exceptionCaught(ChannelHandlerContext context, Throwable error) {
             if (error instanceof SocketException) {
