@@ -16,8 +16,8 @@ from typing import Any, Final, TypeAlias
 from attrs import frozen
 
 from aether_infra.bundle.archive import digest_bundle
-from aether_infra.cluster.cluster import HEAP_PLACEHOLDER, AetherCluster
-from aether_infra.cluster.node_settings import RESERVED_VARIABLES, read_access_lists
+from aether_infra.cluster.cluster import HEAP_PLACEHOLDER, AetherCluster, read_access_lists
+from aether_infra.cluster.node_settings import RESERVED_VARIABLES
 from aether_infra.cluster.request_limit import LIMIT_VARIABLE, TIMEOUT_VARIABLE
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.aether_config import AetherConfig

@@ -9,8 +9,7 @@ from attrs import evolve
 from cdktf import Precondition
 
 from aether_infra.cluster.access_lists import ACCESS_LISTS
-from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.node_settings import read_access_lists
+from aether_infra.cluster.cluster import AetherCluster, read_access_lists
 from aether_infra.cluster.tokens import contains_token, is_unknown
 from aether_infra.terraform.strings import to_expression, to_token
 from aether_infra.terraform.unknown_maps import matches

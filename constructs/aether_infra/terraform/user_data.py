@@ -11,9 +11,8 @@ from constructs import Construct
 
 from aether_infra.bundle.archive import digest_bundle
 from aether_infra.bundle.start_command import start_command
-from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.cluster import AetherCluster, configured_variables
 from aether_infra.cluster.machine import BundleDownload, Machine, node_machine
-from aether_infra.cluster.node_settings import configured_variables
 from aether_infra.cluster.scripts import render_template
 from aether_infra.cluster.secrets_script import PRINT_VARIABLE
 from aether_infra.cluster.tags import Role

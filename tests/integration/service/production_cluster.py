@@ -106,7 +106,9 @@ class ProductionCluster(DatabaseSteps, StandaloneCluster):
             listed = (node.get(f"{API}/slices")[1] or {}).get("slices", ())
             return node.leader() != node.id or [each["artifact"] for each in listed] == loaded
 
-        self.wait_for("no other version is left", lambda: all(map(runs_only_release, self.nodes + self.workers)))
+        self.wait_for(
+            "no other version is left", lambda: all(map(runs_only_release, self.nodes + self.workers))
+        )
         self.wait_for("status is healthy", lambda: self.read_status()[0] == 0)
 
     def read_status(self) -> tuple[int, str]:

@@ -18,7 +18,6 @@ from cdktf_cdktf_provider_aws.lb_target_group_attachment import LbTargetGroupAtt
 from cdktf_cdktf_provider_aws.volume_attachment import VolumeAttachment
 from constructs import Construct
 
-from aether_infra.aws.config import DEFAULTS
 from aether_infra.aws.constructs.bundle import StoredBundle, find_bucket_problems
 from aether_infra.aws.constructs.cluster import AwsArguments, AwsCluster
 from aether_infra.aws.constructs.ec2_admission import admission_statement, refresh_preferences
@@ -36,8 +35,9 @@ from aether_infra.aws.constructs.lost_tags import warn_of_lost_tags
 from aether_infra.aws.constructs.monitoring import Metric, scaling_metric
 from aether_infra.aws.constructs.network import subnet_in_zone
 from aether_infra.aws.sizes import instance_memory_mib, is_arm
+from aether_infra.aws.table import DEFAULTS
 from aether_infra.aws.user_data import describe_oversized_settings
-from aether_infra.cluster.node_settings import configured_variables
+from aether_infra.cluster.cluster import configured_variables
 from aether_infra.cluster.tags import CLUSTER
 from aether_infra.config.cloud import ScalingConfig, ShutdownConfig
 from aether_infra.terraform.builtin import DataResource, resource_address

@@ -26,7 +26,7 @@ from cdktf_cdktf_provider_aws.vpc import Vpc
 from cdktf_cdktf_provider_aws.vpc_endpoint import VpcEndpoint
 from constructs import Construct
 
-from aether_infra.aws.config import DEFAULT_ZONES, DEFAULTS, MAX_ZONES, AwsConfig
+from aether_infra.aws.config import AwsConfig
 from aether_infra.aws.constructs.account import region, service_prefix
 from aether_infra.aws.constructs.existing_network import ExistingNetwork
 from aether_infra.aws.constructs.identity import ServiceRole, find_role_problems
@@ -35,6 +35,7 @@ from aether_infra.aws.constructs.logs import Logs
 from aether_infra.aws.constructs.security_group import SecurityGroup
 from aether_infra.aws.limits import MIN_ZONES
 from aether_infra.aws.regions import RESTRICTED_ZONES, ZONE_ID_PATTERN, zone_ids
+from aether_infra.aws.table import DEFAULT_ZONES, DEFAULTS, MAX_ZONES
 from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.checks import number

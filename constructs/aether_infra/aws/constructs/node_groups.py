@@ -12,11 +12,11 @@ from cdktf_cdktf_provider_aws.eks_cluster import EksCluster
 from cdktf_cdktf_provider_aws.eks_node_group import EksNodeGroup, EksNodeGroupTaint
 from constructs import Construct
 
-from aether_infra.aws.config import NodeOs
 from aether_infra.aws.constructs.access import NodeAccess
 from aether_infra.aws.constructs.launch_template import add_launch_template
 from aether_infra.aws.constructs.network import AnyNetwork
 from aether_infra.aws.sizes import is_arm
+from aether_infra.aws.table import NodeOs
 from aether_infra.cluster.markers import PINNED_LIST
 from aether_infra.kubernetes.constructs.managed import PoolSpec
 from aether_infra.kubernetes.pools import NODE_POOL, POOL_LABEL, SPOT_POOL

@@ -1,4 +1,4 @@
-"""The errors and warnings of `[cloud.aws]` that involve several keys. The loader calls each with the `AwsConfig`."""
+"""The errors and warnings of `[cloud.aws]` that involve several keys. The loader calls each with the `AwsTable`."""
 
 from typing import Final
 

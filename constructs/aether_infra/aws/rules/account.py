@@ -4,24 +4,22 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from aether_infra.aws.regions import partition
+from aether_infra.aws.table import AwsTable
 from aether_infra.cluster import tags
 from aether_infra.config.keys import for_constructs, keys_of, rule, warning
 from aether_infra.config.problems import join_path, join_words, show
 from aether_infra.errors import Problem
 from aether_infra.wording import Phrase, Text
 
-if TYPE_CHECKING:
-    from aether_infra.aws.config import AwsConfig
-
 MIXED_ROLES: Final = "some roles are existing ones, but the stack creates other IAM roles"
 
 
 @rule
 @for_constructs
-def _check_secret_regions(aws: AwsConfig) -> Iterator[Problem]:
+def _check_secret_regions(aws: AwsTable) -> Iterator[Problem]:
     if not (aws.in_kubernetes or (aws.nat == "none" and not aws.vpc_id)):
         return
     why = "EKS" if aws.in_kubernetes else Phrase(file='nat = "none"', construct="nat_gateways=0")
@@ -37,7 +35,7 @@ def _check_secret_regions(aws: AwsConfig) -> Iterator[Problem]:
 
 @rule
 @for_constructs
-def _check_arns(aws: AwsConfig) -> Iterator[Problem]:
+def _check_arns(aws: AwsTable) -> Iterator[Problem]:
     names = [name for name in keys_of(type(aws)) if name.endswith("_arn") or name == "assume_role"]
     names.remove("ecr_repository_arn")  # ECS also pulls from other regions.
     arns = [(name, getattr(aws, name)) for name in names if getattr(aws, name, None)]
@@ -49,14 +47,14 @@ def _check_arns(aws: AwsConfig) -> Iterator[Problem]:
 
 
 @rule
-def _check_account(aws: AwsConfig) -> Iterator[Problem]:
+def _check_account(aws: AwsTable) -> Iterator[Problem]:
     account = aws.assume_role and aws.assume_role.split(":")[4]
     if account and aws.allowed_account_ids and account not in aws.allowed_account_ids:
         yield aws.problem("assume_role", f"is in account {account}, which is not in allowed_account_ids")
 
 
 @rule
-def _check_existing_roles(aws: AwsConfig) -> Iterator[Problem]:
+def _check_existing_roles(aws: AwsTable) -> Iterator[Problem]:
     """Source: https://docs.aws.amazon.com/IAM/latest/UserGuide/id_roles_use_passrole.html (as of 2027-01)."""
     accounts = (aws.assume_role.split(":")[4],) if aws.assume_role else aws.allowed_account_ids
     for name in filter(aws.has_key, aws.role_keys):
@@ -70,7 +68,7 @@ def _check_existing_roles(aws: AwsConfig) -> Iterator[Problem]:
 
 
 @warning
-def _warn_of_new_roles(aws: AwsConfig) -> Iterator[Problem]:
+def _warn_of_new_roles(aws: AwsTable) -> Iterator[Problem]:
     used = [name for name, is_used in aws.role_keys.items() if is_used]
     given = list(filter(aws.has_key, used))
     if given and (missing := [name for name in used if name not in given]):
@@ -80,7 +78,7 @@ def _warn_of_new_roles(aws: AwsConfig) -> Iterator[Problem]:
 
 @rule
 @for_constructs
-def _check_ignored_tags(aws: AwsConfig) -> Iterator[Problem]:
+def _check_ignored_tags(aws: AwsTable) -> Iterator[Problem]:
     own = ("Name", "managed-by", tags.CLUSTER, tags.ROLE, tags.NODE_ID, *aws.config.cloud.tags)
     for prefix in aws.ignore_tags:
         if matches := [name for name in own if name.startswith(prefix)]:
@@ -90,7 +88,7 @@ def _check_ignored_tags(aws: AwsConfig) -> Iterator[Problem]:
 
 @rule
 @for_constructs
-def _check_instance_tags(aws: AwsConfig) -> Iterator[Problem]:
+def _check_instance_tags(aws: AwsTable) -> Iterator[Problem]:
     # https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/work-with-tags-in-IMDS.html (as of 2026-11)
     for name in aws.config.cloud.tags if aws.compute == "ec2" else ():
         if re.search("[ /]", name):

@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from aether_infra.aws.relocation import RELOCATION_WARNING, find_relocation_problems
 from aether_infra.aws.sizes import MAX_TASK_CPU, find_memory_problems, is_arm, smallest_task
+from aether_infra.aws.table import AwsTable
 from aether_infra.aws.user_data import describe_oversized_settings
 from aether_infra.config.keys import rule, warning
 from aether_infra.config.problems import show
 from aether_infra.errors import Problem
-
-if TYPE_CHECKING:
-    from aether_infra.aws.config import AwsConfig
 
 MAX_FARGATE_CHECK_SECONDS: Final = 60
 """Maximum timeout of a container health check. Source:
@@ -25,14 +23,14 @@ MAX_TASK_SETTINGS_BYTES: Final = 56 * 1024
 
 
 @rule
-def _check_architecture(aws: AwsConfig) -> Iterator[Problem]:
+def _check_architecture(aws: AwsTable) -> Iterator[Problem]:
     if aws.compute != "fargate" and (aws.architecture == "arm64") != is_arm(aws.instance_type):
         message = f"is {show(aws.architecture)}, but {aws.instance_type} has a different architecture"
         yield aws.problem("architecture", message, "remove it")
 
 
 @rule
-def _check_fargate(aws: AwsConfig) -> Iterator[Problem]:
+def _check_fargate(aws: AwsTable) -> Iterator[Problem]:
     if aws.compute != "fargate":
         return
     resources = aws.config.node.resources
@@ -50,7 +48,7 @@ def _check_fargate(aws: AwsConfig) -> Iterator[Problem]:
 
 
 @rule
-def _check_relocation(aws: AwsConfig) -> Iterator[Problem]:
+def _check_relocation(aws: AwsTable) -> Iterator[Problem]:
     for message in find_relocation_problems(
         aws.relocated_nodes, core_nodes=aws.core_nodes, zones=aws.zone_count
     ):
@@ -58,13 +56,13 @@ def _check_relocation(aws: AwsConfig) -> Iterator[Problem]:
 
 
 @warning
-def _warn_of_relocation(aws: AwsConfig) -> Iterator[Problem]:
+def _warn_of_relocation(aws: AwsTable) -> Iterator[Problem]:
     if aws.relocated_nodes:
         yield aws.problem("relocated_nodes", RELOCATION_WARNING)
 
 
 @rule
-def _check_task_definition(aws: AwsConfig) -> Iterator[Problem]:
+def _check_task_definition(aws: AwsTable) -> Iterator[Problem]:
     if aws.compute != "fargate":
         return
     cloud = aws.config.cloud
@@ -80,7 +78,7 @@ def _check_task_definition(aws: AwsConfig) -> Iterator[Problem]:
 
 
 @rule
-def _check_user_data(aws: AwsConfig) -> Iterator[Problem]:
+def _check_user_data(aws: AwsTable) -> Iterator[Problem]:
     if aws.compute != "ec2":
         return
     cloud = aws.config.cloud
@@ -90,7 +88,7 @@ def _check_user_data(aws: AwsConfig) -> Iterator[Problem]:
 
 
 @rule
-def _check_manager_size(aws: AwsConfig) -> Iterator[Problem]:
+def _check_manager_size(aws: AwsTable) -> Iterator[Problem]:
     manager = aws.config.cloud.manager
     if (
         aws.has_manager

@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from aether_infra.aws.database import find_conflicts, find_missing_root
 from aether_infra.aws.limits import MIN_ZONES
+from aether_infra.aws.table import AwsTable
 from aether_infra.config.keys import rule
 from aether_infra.config.settings import check_size
 from aether_infra.errors import Problem
 
-if TYPE_CHECKING:
-    from aether_infra.aws.config import AwsConfig
-
 
 @rule
-def _check_database(aws: AwsConfig) -> Iterator[Problem]:
+def _check_database(aws: AwsTable) -> Iterator[Problem]:
     if not aws.has_database:
         return
     cloud = aws.config.cloud
@@ -33,7 +30,7 @@ def _check_database(aws: AwsConfig) -> Iterator[Problem]:
 
 
 @rule
-def _check_backups(aws: AwsConfig) -> Iterator[Problem]:
+def _check_backups(aws: AwsTable) -> Iterator[Problem]:
     if not aws.backups and aws.config.cloud.protect:
         hint = "remove it, or set protect = false in [cloud] if the data is disposable"
         yield aws.problem("backups", "cannot be false while the cluster is protected", hint)

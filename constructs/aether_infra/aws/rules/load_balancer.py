@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from aether_infra.aws.host_names import find_long_names, find_unlisted_names
 from aether_infra.aws.limits import CERTIFICATES, RULE_VALUES
+from aether_infra.aws.table import AwsTable
 from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.config.keys import for_constructs, rule, safeguard, warning
 from aether_infra.config.problems import show
 from aether_infra.errors import Problem
 from aether_infra.wording import Phrase, Text
-
-if TYPE_CHECKING:
-    from aether_infra.aws.config import AwsConfig
 
 OWN_LOAD_BALANCER_KEYS: Final = (
     "access_logs",
@@ -32,7 +30,7 @@ OWN_LOAD_BALANCER_KEYS: Final = (
 
 
 @rule
-def _check_listener(aws: AwsConfig) -> Iterator[Problem]:
+def _check_listener(aws: AwsTable) -> Iterator[Problem]:
     if not aws.listener_arn:
         return
     for name in filter(aws.has_key, OWN_LOAD_BALANCER_KEYS):
@@ -44,14 +42,14 @@ def _check_listener(aws: AwsConfig) -> Iterator[Problem]:
 
 
 @rule
-def _check_prefix_lists(aws: AwsConfig) -> Iterator[Problem]:
+def _check_prefix_lists(aws: AwsTable) -> Iterator[Problem]:
     if aws.allowed_prefix_list_ids and ANYWHERE in aws.allowed_cidrs and not aws.has_key("listener_arn"):
         message = "has no effect while allowed_cidrs admits everyone"
         yield aws.problem("allowed_prefix_list_ids", message, "remove allowed_cidrs")
 
 
 @safeguard
-def _check_existing_group(aws: AwsConfig) -> Iterator[Problem]:
+def _check_existing_group(aws: AwsTable) -> Iterator[Problem]:
     if aws.load_balancer_security_group and aws.is_closed_by_default:
         message = "can admit the internet over plain HTTP, because the stack does not control its rules"
         others = "list only private ranges in allowed_cidrs, or set plain_http = true to accept that"
@@ -60,7 +58,7 @@ def _check_existing_group(aws: AwsConfig) -> Iterator[Problem]:
 
 
 @rule
-def _check_host_names(aws: AwsConfig) -> Iterator[Problem]:
+def _check_host_names(aws: AwsTable) -> Iterator[Problem]:
     domain = aws.config.cloud.domain
     for name in aws.certificate_names:
         path = "cloud.domain" if name == domain else aws.path("additional_domains")
@@ -75,7 +73,7 @@ def _check_host_names(aws: AwsConfig) -> Iterator[Problem]:
 
 
 @warning
-def _warn_of_host_names(aws: AwsConfig) -> Iterator[Problem]:
+def _warn_of_host_names(aws: AwsTable) -> Iterator[Problem]:
     if aws.certificate_names:
         yield from CERTIFICATES.find_warnings(aws.path("additional_domains"), len(aws.additional_domains))
     for name in ("additional_domains", "private_hosted_zone_id", "hosted_zone_role_arn"):
@@ -87,7 +85,7 @@ def _warn_of_host_names(aws: AwsConfig) -> Iterator[Problem]:
 
 @warning
 @for_constructs
-def _warn_of_tls_policy(aws: AwsConfig) -> Iterator[Problem]:
+def _warn_of_tls_policy(aws: AwsTable) -> Iterator[Problem]:
     if aws.has_key("tls_policy") and aws.client_networks and not aws.has_certificate:
         yield aws.problem(
             "tls_policy",
@@ -103,7 +101,7 @@ def _warn_of_tls_policy(aws: AwsConfig) -> Iterator[Problem]:
 
 @warning
 @for_constructs
-def _warn_of_waf(aws: AwsConfig) -> Iterator[Problem]:
+def _warn_of_waf(aws: AwsTable) -> Iterator[Problem]:
     has_tunnel = aws.compute != "fargate" or aws.execute_command
     if aws.waf_acl_arn and aws.management_cidrs and not has_tunnel:
         message = "also filters the management API, and the AWS core rule set blocks uploads over 8 KB"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Network
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from aether_infra.aws.limits import (
     GROUP_RULES,
@@ -21,13 +21,11 @@ from aether_infra.aws.regions import (
     ZONE_ID_PATTERN,
     partition,
 )
+from aether_infra.aws.table import AwsTable
 from aether_infra.cluster.networks import is_private
 from aether_infra.config.keys import for_constructs, rule, warning
 from aether_infra.config.problems import join_path, join_words, show
 from aether_infra.errors import Problem
-
-if TYPE_CHECKING:
-    from aether_infra.aws.config import AwsConfig
 
 SUBNETS: Final = 16
 """Number of equal parts that the VPC's CIDR range is divided into."""
@@ -51,7 +49,7 @@ CONNECTED_GROUPS: Final = (
 
 
 @rule
-def _check_known_region(aws: AwsConfig) -> Iterator[Problem]:
+def _check_known_region(aws: AwsTable) -> Iterator[Problem]:
     if not aws.vpc_id and isinstance(aws.availability_zones, int) and not aws.usable_zones:
         # Credentials work in one partition only, so a region of another one is no useful suggestion.
         yield aws.unknown_region(each for each in REGIONS if partition(each) == partition(aws.region))
@@ -59,7 +57,7 @@ def _check_known_region(aws: AwsConfig) -> Iterator[Problem]:
 
 @rule
 @for_constructs
-def _check_zones(aws: AwsConfig) -> Iterator[Problem]:
+def _check_zones(aws: AwsTable) -> Iterator[Problem]:
     if aws.vpc_id:
         return
     if isinstance(aws.availability_zones, int):
@@ -68,14 +66,14 @@ def _check_zones(aws: AwsConfig) -> Iterator[Problem]:
         yield from _check_zone_names(aws, aws.availability_zones)
 
 
-def _check_zone_count(aws: AwsConfig, count: int) -> Iterator[Problem]:
+def _check_zone_count(aws: AwsTable, count: int) -> Iterator[Problem]:
     known = aws.usable_zones
     if known and count > len(known):
         message = f"must be from {MIN_ZONES} to {len(known)} in {aws.region}, got {count}"
         yield Problem("cloud.aws.availability_zones", message)
 
 
-def _check_zone_names(aws: AwsConfig, zones: Sequence[str]) -> Iterator[Problem]:
+def _check_zone_names(aws: AwsTable, zones: Sequence[str]) -> Iterator[Problem]:
     path = "cloud.aws.availability_zones"
     known = aws.usable_zones
     ids = [zone for zone in zones if re.fullmatch(ZONE_ID_PATTERN, zone)]
@@ -93,13 +91,13 @@ def _check_zone_names(aws: AwsConfig, zones: Sequence[str]) -> Iterator[Problem]
 
 @rule
 @for_constructs
-def _check_private_subnets(aws: AwsConfig) -> Iterator[Problem]:
+def _check_private_subnets(aws: AwsTable) -> Iterator[Problem]:
     for subnet in set(aws.private_subnet_ids) & set(aws.public_subnet_ids):
         yield aws.problem("private_subnet_ids", f"must not contain a public subnet, got {show(subnet)}")
 
 
 @rule
-def _check_subnets(aws: AwsConfig) -> Iterator[Problem]:
+def _check_subnets(aws: AwsTable) -> Iterator[Problem]:
     private = aws.private_subnet_ids
     public = aws.public_subnet_ids
     clients = aws.client_networks
@@ -117,7 +115,7 @@ def _check_subnets(aws: AwsConfig) -> Iterator[Problem]:
 
 @rule
 @for_constructs
-def _check_network(aws: AwsConfig) -> Iterator[Problem]:
+def _check_network(aws: AwsTable) -> Iterator[Problem]:
     eks = aws.compute == "eks"
     if eks:
         # https://docs.aws.amazon.com/eks/latest/APIReference/API_KubernetesNetworkConfigRequest.html
@@ -133,7 +131,7 @@ def _check_network(aws: AwsConfig) -> Iterator[Problem]:
 
 
 @rule
-def _check_without_nat(aws: AwsConfig) -> Iterator[Problem]:
+def _check_without_nat(aws: AwsTable) -> Iterator[Problem]:
     if aws.nat != "none" or aws.vpc_id:
         return
     if aws.egress_cidrs:
@@ -147,13 +145,13 @@ def _check_without_nat(aws: AwsConfig) -> Iterator[Problem]:
 
 @warning
 @for_constructs
-def _warn_of_network(aws: AwsConfig) -> Iterator[Problem]:
+def _warn_of_network(aws: AwsTable) -> Iterator[Problem]:
     for zone in set(aws.zones) & set(RESTRICTED_ZONES):
         yield aws.problem("availability_zones", f"includes {show(zone)}, which new accounts cannot use")
 
 
 @warning
-def _warn_of_existing_groups(aws: AwsConfig) -> Iterator[Problem]:
+def _warn_of_existing_groups(aws: AwsTable) -> Iterator[Problem]:
     used = [name for name, is_used in aws.group_keys.items() if is_used]
     given = list(filter(aws.has_key, used))
     for name in given:
@@ -165,7 +163,7 @@ def _warn_of_existing_groups(aws: AwsConfig) -> Iterator[Problem]:
 
 
 @rule
-def _check_limits(aws: AwsConfig) -> Iterator[Problem]:
+def _check_limits(aws: AwsTable) -> Iterator[Problem]:
     public = [cidr for cidr in aws.authorized_cidrs if not is_private(cidr)]
     yield from PUBLIC_EKS_CIDRS.find_errors(aws.path("authorized_cidrs"), len(public))
     for path, count in _count_group_rules(aws):
@@ -173,20 +171,20 @@ def _check_limits(aws: AwsConfig) -> Iterator[Problem]:
 
 
 @warning
-def _warn_of_quotas(aws: AwsConfig) -> Iterator[Problem]:
+def _warn_of_quotas(aws: AwsTable) -> Iterator[Problem]:
     for path, count in _count_group_rules(aws):
         yield from GROUP_RULES.find_warnings(path, count)
     path = aws.path("allowed_prefix_list_ids")
     yield from find_heavy_prefix_lists(path, aws.allowed_prefix_list_ids, other_rules=_count_range_rules(aws))
 
 
-def _count_range_rules(aws: AwsConfig) -> int:
+def _count_range_rules(aws: AwsTable) -> int:
     """The load balancer's rules for CIDR ranges. With HTTPS, port 80 admits the same clients to redirect them."""
     ports = 2 if aws.certificate_arn or aws.creates_certificate else 1
     return ports * len(aws.allowed_cidrs) + len(aws.management_cidrs)
 
 
-def _count_group_rules(aws: AwsConfig) -> Iterator[tuple[str, int]]:
+def _count_group_rules(aws: AwsTable) -> Iterator[tuple[str, int]]:
     """Yield the key that adds most rules to each security group, and the group's number of rules."""
     yield aws.path("allowed_cidrs"), _count_range_rules(aws)
     for path, cidrs in (
