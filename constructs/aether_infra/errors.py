@@ -140,7 +140,7 @@ class MissingExtraError(AetherInfraError):
     """
 
     def __init__(self, extra: str, module: str) -> None:
-        from aether_infra.extras import advise_installing  # noqa: PLC0415 - slow to import
+        from aether_infra.messages.extras import advise_installing  # noqa: PLC0415 - slow to import
 
         self.extra = extra
         self.module = module

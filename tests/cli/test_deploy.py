@@ -26,7 +26,7 @@ from aether_infra.cluster.markers import OUTDATED_NODES, WHOLE_RESTART
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.errors import CommandError
 from aether_infra.operations.lock import LockRecord
-from aether_infra.output_directory import EXTENSION
+from aether_infra.output.directory import EXTENSION
 from aether_infra.provisioning.deploy import Deployment as Run
 from aether_infra.provisioning.deployed import read_cluster
 from aether_infra.provisioning.health import wait_until_healthy

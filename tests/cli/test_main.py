@@ -12,7 +12,7 @@ import click
 import pytest
 
 from aether_infra.cli.main import COMMANDS, REMOVED, cli, run
-from aether_infra.output_directory import LOCK
+from aether_infra.output.directory import LOCK
 
 HEAVY = {"boto3", "cdktf", "constructs", "fastapi", "jsii"}
 

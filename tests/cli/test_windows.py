@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from aether_infra.app import build_app
 from aether_infra.cli.main import run as run_cli
+from aether_infra.stacks.cdktf_app import build_app
 
 CONFIG = "[cloud.kubernetes]\nsingle_host = true\n"
 FIRST_FILE_IS_3 = """
@@ -69,7 +69,7 @@ def test_synthesis_writes_neither_backslashes_in_paths_nor_carriage_returns(tmp_
             f'cluster.name = "shop-{name}"\n{CONFIG}namespace = "{name}"', "utf-8"
         )
     monkeypatch.setattr(Path, "write_text", write_crlf)
-    monkeypatch.setattr("aether_infra.app.build_app", AppOnWindows)
+    monkeypatch.setattr("aether_infra.stacks.cdktf_app.build_app", AppOnWindows)
     assert run_cli(["synth", "*.toml", "-o", "out"]) == 0
     assert {b"\r" in path.read_bytes() for path in Path("out").rglob("*.json")} == {False}
     stack = json.loads(Path("out/manifest.json").read_bytes())["stacks"]["shop-a-kubernetes-workload"]

@@ -14,7 +14,7 @@ from aether_infra.applications.jars import Blueprint
 from aether_infra.applications.migration_scripts import list_scripts
 from aether_infra.dev.advice import CLUSTER_ADVICE, SCALE_ADVICE, adapt_advice
 from aether_infra.errors import ConfigError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 
 
 @cache

@@ -50,3 +50,7 @@ def test_the_map_lists_every_package_in_the_order_of_the_layers() -> None:
     assert sorted(name for row in rows for name in row) == sorted(depths)
     for upper, lower in pairwise(rows):
         assert max(map(depths.get, upper)) <= min(map(depths.get, lower)), (upper, lower)
+
+
+def test_the_root_of_the_package_has_only_its_entry_points_and_the_errors() -> None:
+    assert {path.name for path in SOURCE.glob("*.py")} == {"__init__.py", "errors.py", "synth.py"}

@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 from packaging.requirements import Requirement
 
-from aether_infra import extras
-from aether_infra.lazy_imports import import_on_use
+from aether_infra.messages import extras
+from aether_infra.toolkit.lazy_imports import import_on_use
 
 
 @pytest.fixture(autouse=True)

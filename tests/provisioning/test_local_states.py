@@ -12,7 +12,7 @@ from deployed_cluster import Deployment
 
 from aether_infra.cli.export import use_absolute_paths
 from aether_infra.cli.main import run
-from aether_infra.local_states import TwoStatesError, find_state, redirect_states, restore_paths
+from aether_infra.output.local_states import TwoStatesError, find_state, redirect_states, restore_paths
 
 NAME = "terraform.shop-aws.tfstate"
 PATH = f"../../../{NAME}"

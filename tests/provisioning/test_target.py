@@ -19,7 +19,7 @@ from aether_infra.clouds import load_config
 from aether_infra.errors import CommandError, KeyEdit
 from aether_infra.kubernetes.remote.pods import ManagerPods
 from aether_infra.operations.connection import open_access
-from aether_infra.output_directory import stack_directory
+from aether_infra.output.directory import stack_directory
 from aether_infra.provisioning.destroy import destroy
 from aether_infra.provisioning.stack import TerraformStack
 from aether_infra.provisioning.target import VerifiedStack, VerifiedTarget, open_target

@@ -11,8 +11,8 @@ from typing import Any
 
 from edited_supervisor import change_bundle
 
-from aether_infra.app import write_stacks
 from aether_infra.clouds import CLOUDS, load_config_text
+from aether_infra.stacks.cdktf_app import write_stacks
 
 
 @contextmanager

@@ -12,8 +12,8 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from aether_infra.app import write_stacks
 from aether_infra.clouds import CLOUDS, load_config_text
+from aether_infra.stacks.cdktf_app import write_stacks
 
 CACHE_VARIABLE = "AETHER_TEST_SYNTHESES"
 """Names the cache directory. `conftest.py` creates it for the run."""

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from aether_infra.errors import OutputError
-from aether_infra.output_directory import clusters_by_state, replace_stacks
+from aether_infra.output.directory import clusters_by_state, replace_stacks
 
 CLOUDS = ("aws", "gcp", "oracle")
 

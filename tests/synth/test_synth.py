@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from aether_infra import app
 from aether_infra.clouds import load_config_text
+from aether_infra.stacks import cdktf_app
 from aether_infra.synth import FleetError, build_app, synthesize
 
 AWS = '[cluster]\nname = "{0}"\n[cloud.aws]\nregion = "eu-west-1"\n'
@@ -32,8 +32,8 @@ def test_no_process_outlives_an_error(tmp_path: Path, monkeypatch: pytest.Monkey
         return processes[-1]
 
     monkeypatch.setattr(subprocess, "Popen", record)
-    monkeypatch.setattr(app, "count_processors", lambda: 2)
-    monkeypatch.setattr(app, "write_part", lambda *_: 1 / 0)
+    monkeypatch.setattr(cdktf_app, "count_processors", lambda: 2)
+    monkeypatch.setattr(cdktf_app, "write_part", lambda *_: 1 / 0)
     with pytest.raises(ZeroDivisionError):
         synthesize(configs, tmp_path / "out")
     assert [process.returncode for process in processes] == [-signal.SIGTERM]

@@ -20,7 +20,7 @@ from attrs import evolve
 
 from aether_infra.applications.jars import ZIP_ERRORS, Slice, read_class
 from aether_infra.applications.packing import UNIX
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 
 FILES: Final = ("routes.toml", "routes-base.toml")
 """Settings in the first file override those in the second."""

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 from attrs import define, evolve, field, frozen
 
 from aether_infra.errors import CommandError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import WRITE_ATTEMPTS, WRITE_SECONDS, ApiError, ManagementApi
 
 REQUEST_SECONDS: Final = 2

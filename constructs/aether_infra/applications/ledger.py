@@ -18,7 +18,7 @@ from aether_infra.applications.session import Session
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.protocol import REPLACING, Key
 from aether_infra.errors import CommandError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.membership import read_membership
 

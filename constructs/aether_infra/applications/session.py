@@ -13,7 +13,7 @@ from aether_infra.applications.lock import ApplicationLock
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.saturation import SATURATED_PERCENT
 from aether_infra.errors import CommandError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ApiError
 from aether_infra.remote.membership import read_membership
 

@@ -9,7 +9,7 @@ from aether_infra.applications.node_jvms import read_jvms
 from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.jvm_report import Repairs
 from aether_infra.errors import CommandError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.membership import read_membership
 

@@ -7,7 +7,7 @@ from typing import Final
 
 from aether_infra.applications.desired import SharedState
 from aether_infra.errors import AetherInfraError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.membership import read_membership
 

@@ -11,8 +11,8 @@ from aether_infra.applications.core_reports import CoreReports
 from aether_infra.applications.desired import SharedState, delete_key
 from aether_infra.cluster.protocol import FOLLOW_SECONDS
 from aether_infra.errors import AetherInfraError
-from aether_infra.plural import count
-from aether_infra.progress import report
+from aether_infra.messages.plural import count
+from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ApiError, ManagementApi
 from aether_infra.remote.membership import read_membership
 

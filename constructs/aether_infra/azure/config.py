@@ -22,7 +22,7 @@ from aether_infra.config.registry_login import RegistryLogin
 from aether_infra.config.section import Architecture, CloudSection
 from aether_infra.errors import Problem
 from aether_infra.kubernetes.allocatable import pod_memory_mib, pod_millicores
-from aether_infra.wording import Phrase, Text
+from aether_infra.messages.wording import Phrase, Text
 
 ZONES: Final = ("1", "2", "3")
 """The availability zones of every location that has zones."""

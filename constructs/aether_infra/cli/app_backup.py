@@ -36,8 +36,8 @@ from aether_infra.cli.target import Target, target_options
 from aether_infra.cli.terminal import echo, print_table
 from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import AetherInfraError, CommandError, UsageError
+from aether_infra.messages.progress import printable, report
 from aether_infra.operations.connection import READ_ROLES
-from aether_infra.progress import printable, report
 from aether_infra.remote.deployment import DeployedCluster
 
 RESTORED = "restored"

@@ -13,8 +13,8 @@ from attrs import frozen
 from aether_infra.cli.options import check_url
 from aether_infra.cli.target import Target
 from aether_infra.cluster.api_keys import Permission
+from aether_infra.messages.progress import report
 from aether_infra.operations.connection import READ_ROLES, find_key, open_access, open_api
-from aether_infra.progress import report
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.management_api import (

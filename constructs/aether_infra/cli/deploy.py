@@ -24,8 +24,8 @@ from aether_infra.cli.options import (
 from aether_infra.cli.terminal import echo
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.section import CloudSection
-from aether_infra.output_directory import lock_directory, output_directory
-from aether_infra.progress import printable, report
+from aether_infra.messages.progress import printable, report
+from aether_infra.output.directory import lock_directory, output_directory
 from aether_infra.provisioning.deploy import Deployment
 from aether_infra.provisioning.deployed import read_cluster
 from aether_infra.provisioning.environment import check_environment

@@ -32,7 +32,7 @@ from aether_infra.dev.launch import Launch, list_ignored_variables
 from aether_infra.dev.node import check_ports, choose_ports, run_node
 from aether_infra.dev.settings import LocalSettings, read_settings
 from aether_infra.errors import ConfigError, UsageError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.provisioning.project import find_parent_config
 from aether_infra.remote.executables import handle_signals
 from aether_infra.synth import DEFAULT_CONFIG, FleetError, find_configs

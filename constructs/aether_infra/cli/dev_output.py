@@ -12,7 +12,7 @@ from aether_infra.cli.app import fill_parameters
 from aether_infra.cli.terminal import echo
 from aether_infra.dev.launch import Launch
 from aether_infra.dev.node import LocalNode
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.tunnels import LOOPBACK
 
 METHODS_WITH_BODY: Final = frozenset({"PATCH", "POST", "PUT"})

@@ -13,9 +13,9 @@ from cattrs import unstructure
 from aether_infra.cli.options import cloud_option, json_option, load_files
 from aether_infra.cli.terminal import echo, print_json
 from aether_infra.clouds import CLOUDS
-from aether_infra.local_states import restore_paths
-from aether_infra.output_directory import find_cloud, read_stack
-from aether_infra.progress import printable
+from aether_infra.messages.progress import printable
+from aether_infra.output.directory import find_cloud, read_stack
+from aether_infra.output.local_states import restore_paths
 from aether_infra.review.changes import Review, review_change
 from aether_infra.review.losses import review_plan
 from aether_infra.review.plan import list_changes, read_plan

@@ -22,7 +22,7 @@ from aether_infra.cluster.releases import (
 from aether_infra.config.registry_login import RegistryLogin
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import CommandError, Remedy, UsageError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.provisioning.deployed import read_cluster
 from aether_infra.remote import docker
 from aether_infra.remote.deployment import DeployedCluster, NotDeployedError

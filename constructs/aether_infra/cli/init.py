@@ -35,8 +35,8 @@ from aether_infra.config.section import CloudSection
 from aether_infra.config.starter import staging_settings, starter_file, trial_settings
 from aether_infra.config.syntax import TOO_DEEP
 from aether_infra.errors import ConfigError
-from aether_infra.output_directory import LOCK_FILE
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
+from aether_infra.output.directory import LOCK_FILE
 from aether_infra.remote.preflight import Preflight
 
 APP: Final = "aether-infra synth"

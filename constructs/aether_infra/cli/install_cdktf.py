@@ -20,7 +20,7 @@ import click
 
 from aether_infra.cli.bundled import ROOT
 from aether_infra.errors import CommandError, UsageError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.executables import Executable
 from aether_infra.toolkit.fast_cdktf.node import advise_on_node, find_node, find_npm
 

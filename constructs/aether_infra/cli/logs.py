@@ -11,9 +11,9 @@ from typing import Final
 import click
 
 from aether_infra.cli.target import Target, target_options
+from aether_infra.messages.progress import printable, report
 from aether_infra.operations.connection import find_node, open_access
 from aether_infra.operations.logs import COLOR, EventSource, Level, LevelFilter, LogReader, Source
-from aether_infra.progress import printable, report
 from aether_infra.remote.logs import LogEntry
 
 POLL_SECONDS = 3.0

@@ -14,7 +14,7 @@ import click
 from aether_infra import __version__
 from aether_infra.config.problems import suggest
 from aether_infra.errors import AetherInfraError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 
 COMMANDS = {
     "dev": "Run an application on this computer.",

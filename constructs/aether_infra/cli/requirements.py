@@ -8,8 +8,8 @@ from typing import Any
 
 import click
 
-from aether_infra.app import build_app
 from aether_infra.cli.options import config_option, load_files
+from aether_infra.stacks.cdktf_app import build_app
 from aether_infra.synth import print_warnings
 
 

@@ -19,7 +19,7 @@ import click
 from aether_infra.clouds import CLOUDS
 from aether_infra.cluster.api_keys import Permission, format_api_key
 from aether_infra.errors import CommandError, MissingExtraError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.deployment import MANAGER_PORT
 from aether_infra.remote.management_api import key_from_environment
 

@@ -15,6 +15,8 @@ from aether_infra.cli.connection import connect, url_option
 from aether_infra.cli.target import Target, target_arguments
 from aether_infra.cli.terminal import echo, print_table
 from aether_infra.errors import AetherInfraError, CommandError
+from aether_infra.messages.plural import count
+from aether_infra.messages.progress import report
 from aether_infra.operations.connection import open_access
 from aether_infra.operations.health import check_cluster
 from aether_infra.operations.health_result import (
@@ -23,8 +25,6 @@ from aether_infra.operations.health_result import (
 )
 from aether_infra.operations.platform_health import check_access
 from aether_infra.operations.restart_history import RECENT_HOURS, RecentRestarts, find_recent_restarts
-from aether_infra.plural import count
-from aether_infra.progress import report
 from aether_infra.provisioning.terraform import run_terraform
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.encryption import keeps_keys_private

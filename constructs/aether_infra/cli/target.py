@@ -12,7 +12,7 @@ import click
 from attrs import frozen
 
 from aether_infra.cli.options import cloud_option, config_option, files_option, load_one
-from aether_infra.output_directory import stack_directory
+from aether_infra.output.directory import stack_directory
 from aether_infra.provisioning.deployed import read_cluster
 from aether_infra.provisioning.project import find_parent_config
 from aether_infra.provisioning.team_stacks import find_team_stacks, is_team_stack, read_team_cluster

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import click
 
-from aether_infra.progress import printable
+from aether_infra.messages.progress import printable
 
 
 def echo(text: str) -> None:

@@ -11,8 +11,8 @@ import click
 
 from aether_infra.cli.target import Target, target_options
 from aether_infra.errors import CommandError, UsageError
+from aether_infra.messages.progress import report
 from aether_infra.operations.connection import find_node, open_access
-from aether_infra.progress import report
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError, free_port, is_listening

@@ -16,7 +16,7 @@ from aether_infra.cluster.cluster import describe_workers
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.show import show_config, show_values
 from aether_infra.errors import Problem
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.synth import FleetError
 
 

@@ -10,7 +10,7 @@ from typing import Final
 from aether_infra.cluster.cluster import CORE_NODES
 from aether_infra.cluster.dialects import ALPHA, Dialect
 from aether_infra.cluster.protocol import Key
-from aether_infra.wording import Phrase, Text
+from aether_infra.messages.wording import Phrase, Text
 
 SATURATED_PERCENT: Final = 80
 """The core nodes are saturated while their average CPU utilization is higher."""

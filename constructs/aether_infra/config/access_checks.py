@@ -11,7 +11,7 @@ from aether_infra.config.checks import ENV_REFERENCE, Check, list_of
 from aether_infra.config.cluster_facts import ClusterFacts
 from aether_infra.config.problems import show
 from aether_infra.errors import Problem
-from aether_infra.wording import KeyName, Text
+from aether_infra.messages.wording import KeyName, Text
 
 
 def access_list(rules: AccessList) -> Check:

@@ -24,7 +24,7 @@ from aether_infra.config.node import AppHttpConfig
 from aether_infra.config.problems import join_path, suggest
 from aether_infra.config.unknown_keys import MAX_SUGGESTIONS, aether_keys
 from aether_infra.errors import Problem
-from aether_infra.wording import KeyName, Text
+from aether_infra.messages.wording import KeyName, Text
 
 TABLE: Final = "app-http"
 JWKS_URL: Final = re.compile(

@@ -11,7 +11,7 @@ from attrs import frozen
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.networks import ANYWHERE, NOBODY, is_private
 from aether_infra.cluster.tokens import contains_token
-from aether_infra.wording import Phrase, Text
+from aether_infra.messages.wording import Phrase, Text
 
 APPLICATION_MODE: Final = "app-http.security_mode"
 MANAGEMENT_MODE: Final = "management.security_mode"

@@ -34,7 +34,7 @@ from aether_infra.config.keys import rules_of, warning
 from aether_infra.config.problems import join_path, show, walk
 from aether_infra.config.reachability import find_unreachable_ports
 from aether_infra.errors import Problem
-from aether_infra.wording import Phrase, Text
+from aether_infra.messages.wording import Phrase, Text
 
 REDACTED: Final = re.compile("password|secret|key|token", re.IGNORECASE)
 """The management API redacts a setting only if its path contains one of these words."""

@@ -20,7 +20,7 @@ from aether_infra.config.stack_state import needs_workspace_names, state_setting
 from aether_infra.config.state_locks import derive_locks, lock_variable
 from aether_infra.config.unknown_keys import find_misspelled_settings
 from aether_infra.errors import Problem
-from aether_infra.wording import Phrase, Text
+from aether_infra.messages.wording import Phrase, Text
 
 EXAMPLE: Final = re.compile(
     r"(?:192\.0\.2|198\.51\.100|203\.0\.113)\.\d+(?:/\d+)?"  # RFC 5737

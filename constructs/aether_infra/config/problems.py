@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from aether_infra.config.secrets import is_secret, names_secret
 from aether_infra.errors import Problem
-from aether_infra.wording import Phrase, Text
+from aether_infra.messages.wording import Phrase, Text
 
 MAX_SHOWN_CHARACTERS: Final = 80
 CLOSE_MATCH: Final = 0.75

@@ -13,7 +13,7 @@ from aether_infra.cluster.networks import ANYWHERE, is_private
 from aether_infra.config.cluster_facts import RANGES_KEYS, ClusterFacts, Listener
 from aether_infra.config.problems import join_words
 from aether_infra.errors import Problem
-from aether_infra.wording import Phrase, Text
+from aether_infra.messages.wording import Phrase, Text
 
 ACCEPT_PLAIN_HTTP: Final = Phrase(file="set plain_http = true", construct="pass plain_http=True")
 

@@ -21,7 +21,7 @@ from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.keys import for_constructs, rule, warning
 from aether_infra.config.problems import show
 from aether_infra.errors import Problem
-from aether_infra.wording import Phrase, Text
+from aether_infra.messages.wording import Phrase, Text
 
 
 @rule

@@ -21,7 +21,7 @@ from aether_infra.config.keys import rules_of, safeguard
 from aether_infra.config.problems import find_secrets, join_words
 from aether_infra.config.reachability import ACCEPT_PLAIN_HTTP, advise_tunnel
 from aether_infra.errors import Problem
-from aether_infra.wording import Phrase, Text
+from aether_infra.messages.wording import Phrase, Text
 
 
 def find_unsafe_settings(facts: ClusterFacts) -> Iterator[Problem]:

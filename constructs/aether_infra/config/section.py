@@ -25,7 +25,7 @@ from aether_infra.config.problems import join_words, show, suggest
 from aether_infra.config.registry_login import RegistryLogin
 from aether_infra.config.shared_tables import SharedTables
 from aether_infra.errors import Problem
-from aether_infra.wording import KeyName, Text
+from aether_infra.messages.wording import KeyName, Text
 
 KUBERNETES_MEMORY_MIB: Final = 1536
 """Rough estimate of the memory that Kubernetes and its system pods use on each node. Source:

@@ -31,7 +31,7 @@ from aether_infra.config.safeguards import find_unsafe_settings
 from aether_infra.config.secrets import names_secret
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import Problem
-from aether_infra.wording import Phrase, Text
+from aether_infra.messages.wording import Phrase, Text
 
 MAX_TAGS: Final = 40
 """Maximum number of tags. Most clouds allow 50, and Aether Infra needs some for itself."""

@@ -10,7 +10,7 @@ from typing import Final
 from attrs import evolve
 
 from aether_infra.errors import AetherInfraError, CommandError, ConfigError, Problem
-from aether_infra.progress import reword_reports
+from aether_infra.messages.progress import reword_reports
 
 CLEAN_BUILD: Final = "if an earlier build has left files, run `mvn clean package`"
 LOCAL_URL: Final = "postgresql://USER@localhost/DATABASE"

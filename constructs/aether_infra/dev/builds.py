@@ -11,7 +11,7 @@ from typing import Final, TypeAlias
 from aether_infra.applications.jars import Blueprint, Slice, read_files
 from aether_infra.dev.advice import adapt_advice
 from aether_infra.errors import ConfigError, Problem
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 
 QUIET_SECONDS: Final = 1
 """How long the files must stay as they are, once a build has replaced all of them."""

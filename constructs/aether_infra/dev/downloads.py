@@ -19,7 +19,7 @@ from aether_infra.applications.jars import ZIP_ERRORS
 from aether_infra.cluster.releases import DEFAULT_VERSION
 from aether_infra.config.home import find_cache_directory
 from aether_infra.errors import CommandError, UsageError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 
 NODE_JAR_VARIABLE: Final = "AETHER_NODE_JAR"
 NODE_JAR: Final = "aether-node.jar"

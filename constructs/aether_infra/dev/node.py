@@ -24,7 +24,7 @@ from aether_infra.cluster.protocol import Key
 from aether_infra.cluster.releases import DEFAULT_VERSION
 from aether_infra.dev.launch import DEV_AGENT, HEAP_MIB, NODE_ID, REPAIR_AGENT, STANDALONE_AGENT, Launch
 from aether_infra.errors import CommandError, ConfigError, Problem, UsageError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.executables import free_port, is_listening
 from aether_infra.remote.management_api import ApiError, ManagementApi, NoResponseError
 from aether_infra.remote.membership import read_membership

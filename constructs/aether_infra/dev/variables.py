@@ -17,7 +17,7 @@ from aether_infra.config.syntax import read_text
 from aether_infra.dev.jdk import JAVA_VARIABLES
 from aether_infra.dev.launch import OWN_VARIABLES
 from aether_infra.errors import ConfigError, Problem
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 
 OPTION: Final = "--env"
 FILE_OPTION: Final = "--env-file"

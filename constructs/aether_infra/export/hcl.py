@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from attrs import define
 
-from aether_infra.template import (
+from aether_infra.output.template import (
     end_of_quotes,
     jsonencode,
     quote,

@@ -10,7 +10,7 @@ from typing import Any, Self
 from attrs import field, frozen
 
 from aether_infra.cluster.requirements import RECORD
-from aether_infra.output_directory import read_stack
+from aether_infra.output.directory import read_stack
 
 
 @frozen

@@ -20,7 +20,7 @@ from aether_infra.config.keys import Table, docs_of, keys_of
 from aether_infra.config.load import set_attribute
 from aether_infra.config.section import CloudSection
 from aether_infra.export.hcl import Expression
-from aether_infra.template import escape_literal
+from aether_infra.output.template import escape_literal
 
 KEYS: Final = frozenset({
     "image", "domain", "min_nodes", "max_nodes", "data_volume_gib",

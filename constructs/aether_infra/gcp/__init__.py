@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from aether_infra.lazy_imports import import_on_use, read_exports
+from aether_infra.toolkit.lazy_imports import import_on_use, read_exports
 
 if TYPE_CHECKING:
     from aether_infra.gcp.config import GkeMaintenance as GkeMaintenance

@@ -29,7 +29,7 @@ from aether_infra.errors import Problem
 from aether_infra.gcp import machine_types
 from aether_infra.gcp.lifecycle import LIFECYCLE, NEWEST_VERSION
 from aether_infra.kubernetes.config import PORT_FORWARDING
-from aether_infra.wording import Phrase, Text
+from aether_infra.messages.wording import Phrase, Text
 
 THREE_ZONES: Final = """
 africa-south1 asia-east1 asia-east2 asia-northeast1 asia-northeast2 asia-northeast3 asia-south1 asia-south2

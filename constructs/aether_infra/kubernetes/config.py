@@ -17,7 +17,7 @@ from aether_infra.config.problems import join_path, show
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import Problem
 from aether_infra.kubernetes.names import LABEL_KEY, LABEL_NAME, LABEL_VALUE, RESERVED_LABELS
-from aether_infra.wording import Phrase, Text
+from aether_infra.messages.wording import Phrase, Text
 
 _EXISTS: Final = "the Kubernetes cluster already exists, so this table configures only the workload"
 DEFAULT_KUBECONFIG: Final = "~/.kube/config"

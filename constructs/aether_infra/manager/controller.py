@@ -20,7 +20,7 @@ from aether_infra.manager.journal import Journal, Operation, Scale
 from aether_infra.manager.load import Load, LoadMeter
 from aether_infra.manager.observer import Observation, Observer, call_cloud
 from aether_infra.manager.operations import CONTROLLER, Operations, clamp_workers, find_desired_state
-from aether_infra.plural import count
+from aether_infra.messages.plural import count
 
 log = logging.getLogger(__name__)
 

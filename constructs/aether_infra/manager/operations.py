@@ -34,7 +34,7 @@ from aether_infra.manager.journal import (
 )
 from aether_infra.manager.observer import Observation, Observer, call_cloud
 from aether_infra.manager.provider import describe_permanent_loss
-from aether_infra.plural import count
+from aether_infra.messages.plural import count
 
 log = logging.getLogger(__name__)
 

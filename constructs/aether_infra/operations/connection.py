@@ -17,8 +17,8 @@ from aether_infra.cluster.api_keys import (
     parse_api_keys,
 )
 from aether_infra.errors import UsageError
+from aether_infra.messages.progress import report
 from aether_infra.operations.workers import WorkerReports
-from aether_infra.progress import report
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import DeployedCluster, WrongClusterError
 from aether_infra.remote.encryption import keeps_keys_private

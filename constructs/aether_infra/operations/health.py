@@ -18,6 +18,7 @@ from aether_infra.applications.forwarding_workers import PROBLEM, UPGRADE_STEP, 
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.saturation import describe_saturation
 from aether_infra.errors import Remedy
+from aether_infra.messages.plural import count
 from aether_infra.operations.causes import (
     CAUSES,
     DATA_HUNG,
@@ -43,7 +44,6 @@ from aether_infra.operations.slice_failures import find_slice_failures
 from aether_infra.operations.worker_health import check_workers
 from aether_infra.operations.workers import Worker
 from aether_infra.operations.write_check import find_write_problems
-from aether_infra.plural import count
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.management_api import ApiError, ManagementApi
 from aether_infra.remote.membership import read_membership

@@ -17,12 +17,12 @@ from aether_infra.cluster.api_keys import (
     KeyList,
 )
 from aether_infra.errors import CommandError
+from aether_infra.messages.progress import report
 from aether_infra.operations.connection import open_api
 from aether_infra.operations.lock import OperationLock, hold_lock
 from aether_infra.operations.membership import MembershipProbe
 from aether_infra.operations.reach import check_reach
 from aether_infra.operations.rollout import RollingRestart
-from aether_infra.progress import report
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import AccessError

@@ -19,7 +19,7 @@ from typing import Final, Self
 from attrs import evolve, frozen
 
 from aether_infra.errors import CommandError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.executables import AccessError, ExecutableError, waiting
 

@@ -14,8 +14,8 @@ from attrs import define, field, frozen
 
 from aether_infra.cluster.protocol import KEY_PREFIX
 from aether_infra.errors import AetherInfraError
+from aether_infra.messages.progress import report
 from aether_infra.operations.connection import READ_ROLES, find_key, open_api
-from aether_infra.progress import report
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.logs import LogEntry
 from aether_infra.remote.management_api import ManagementApi

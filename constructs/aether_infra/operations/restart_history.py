@@ -9,7 +9,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.nodes import NodeRestart

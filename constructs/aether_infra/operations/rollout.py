@@ -12,11 +12,11 @@ from attrs import evolve, frozen
 
 from aether_infra.cluster.quorum import DOWN
 from aether_infra.errors import CommandError
+from aether_infra.messages.progress import report
 from aether_infra.operations.lock import OperationLock, Progress
 from aether_infra.operations.manager import list_workers, open_manager, replace_worker
 from aether_infra.operations.membership import MembershipProbe, Verdicts
 from aether_infra.operations.reach import BOOT_SECONDS, await_boot
-from aether_infra.progress import report
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.nodes import PlatformNode

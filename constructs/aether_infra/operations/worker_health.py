@@ -12,6 +12,7 @@ from aether_infra.applications.core_reports import CoreReports
 from aether_infra.applications.desired import Record, SharedState
 from aether_infra.cluster.membership import Membership
 from aether_infra.errors import AetherInfraError
+from aether_infra.messages.progress import report
 from aether_infra.operations.causes import Finding, group_by_cause
 from aether_infra.operations.health_result import ClusterHealth, NodeRow
 from aether_infra.operations.worker_lag import (
@@ -22,7 +23,6 @@ from aether_infra.operations.worker_lag import (
     list_unrecorded,
 )
 from aether_infra.operations.workers import Worker, WorkerReports, WorkerState
-from aether_infra.progress import report
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError

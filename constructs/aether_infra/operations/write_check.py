@@ -12,7 +12,7 @@ from aether_infra.applications.desired import write_key
 from aether_infra.cluster.dialects import Bug
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.protocol import Key
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.management_api import ApiError, ManagementApi
 from aether_infra.remote.polling import wait_until

@@ -17,8 +17,8 @@ from aether_infra.config.section import CloudSection
 from aether_infra.kubernetes.names import HEADLESS_SERVICE, node_labels, object_labels
 from aether_infra.kubernetes.remote.api import KubernetesApi, Metadata
 from aether_infra.kubernetes.remote.identity import KubernetesIdentity
+from aether_infra.messages.progress import report
 from aether_infra.operations.connection import open_access
-from aether_infra.progress import report
 from aether_infra.provisioning import refusals
 from aether_infra.provisioning.apply_progress import CORE_NODES, describe_resource
 from aether_infra.provisioning.deployed import read_cluster

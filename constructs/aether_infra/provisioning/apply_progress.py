@@ -9,7 +9,7 @@ from typing import Final
 from attrs import define, field
 
 from aether_infra.cluster.resource_types import has_role
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.provisioning.events import Event
 from aether_infra.review.plan import Plan, ResourceChange, find_attribute
 

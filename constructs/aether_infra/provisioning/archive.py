@@ -15,7 +15,7 @@ from typing import Any
 from aether_infra.clouds import CLOUDS
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.section import CloudSection
-from aether_infra.output_directory import lock_directory, output_directory
+from aether_infra.output.directory import lock_directory, output_directory
 from aether_infra.provisioning import refusals
 from aether_infra.provisioning.deployed import read_states
 from aether_infra.provisioning.environment import check_environment

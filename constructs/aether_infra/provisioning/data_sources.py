@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from aether_infra.output_directory import EXTENSION
+from aether_infra.output.directory import EXTENSION
 from aether_infra.provisioning.environment import data_directory, read_workspace
 from aether_infra.provisioning.events import parse_event
 from aether_infra.provisioning.stack import QUERY, TerraformStack, query_blocks

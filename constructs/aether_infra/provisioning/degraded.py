@@ -10,10 +10,10 @@ from aether_infra.cluster.quorum import DOWN, UNKNOWN, blocking_nodes
 from aether_infra.cluster.resource_types import core_node_types, has_role
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import AetherInfraError
+from aether_infra.messages.progress import report
 from aether_infra.operations.connection import READ_ROLES, find_key, open_access, open_api
 from aether_infra.operations.diagnosis import explain_nodes
 from aether_infra.operations.membership import Observation, Verdicts, describe_blockers, read_views
-from aether_infra.progress import report
 from aether_infra.provisioning.deployed import read_cluster
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import DeployedCluster, WrongClusterError

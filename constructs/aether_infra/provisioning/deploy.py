@@ -11,9 +11,9 @@ from aether_infra.cluster.names import OVERRIDE_VARIABLE
 from aether_infra.cluster.resource_types import has_role
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import AetherInfraError, BlockedError, CommandError
+from aether_infra.messages.progress import report
 from aether_infra.operations.connection import open_access
 from aether_infra.operations.lock import UNLOCKED_WARNING, OperationLock, hold_lock
-from aether_infra.progress import report
 from aether_infra.provisioning import refusals
 from aether_infra.provisioning.adoption import adopt_leftovers
 from aether_infra.provisioning.apply_progress import describe_resource

@@ -10,9 +10,9 @@ from attrs import evolve
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.section import CloudSection
 from aether_infra.config.stack_state import state_settings
-from aether_infra.local_states import find_state, find_state_path
-from aether_infra.output_directory import check_saved, stack_directory
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
+from aether_infra.output.directory import check_saved, stack_directory
+from aether_infra.output.local_states import find_state, find_state_path
 from aether_infra.provisioning import refusals
 from aether_infra.provisioning.environment import data_directory
 from aether_infra.provisioning.state import (

@@ -6,6 +6,7 @@ import os
 import time
 
 from aether_infra.errors import AetherInfraError, CommandError
+from aether_infra.messages.progress import report
 from aether_infra.operations.connection import open_access
 from aether_infra.operations.health import check_cluster
 from aether_infra.operations.health_result import (
@@ -17,7 +18,6 @@ from aether_infra.operations.health_result import (
 )
 from aether_infra.operations.missing_repairs import NO_REPORT, REPAIRS_OFF
 from aether_infra.operations.platform_health import check_access
-from aether_infra.progress import report
 from aether_infra.remote.deployment import DeployedCluster, WrongClusterError
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.management_api import ManagementApi, key_from_environment

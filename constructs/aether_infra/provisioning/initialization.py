@@ -12,8 +12,8 @@ from typing import Final
 from attrs import frozen
 
 from aether_infra.errors import CommandError
-from aether_infra.output_directory import LOCK_FILE, find_cluster_name, read_stack
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
+from aether_infra.output.directory import LOCK_FILE, find_cluster_name, read_stack
 from aether_infra.provisioning import refusals
 from aether_infra.provisioning.environment import data_directory, is_enabled, read_options
 from aether_infra.provisioning.state import overrides_backend

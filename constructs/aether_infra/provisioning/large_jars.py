@@ -9,8 +9,8 @@ from aether_infra.applications.repository import read_size
 from aether_infra.config.section import CloudSection
 from aether_infra.config.summary import HAS_REPAIRS, REPAIRS, SUMMARY_OUTPUT, Summary
 from aether_infra.errors import AetherInfraError, CommandError
+from aether_infra.messages.progress import report
 from aether_infra.operations.connection import READ_ROLES, find_key, open_access, open_api
-from aether_infra.progress import report
 from aether_infra.provisioning import refusals
 from aether_infra.provisioning.deployed import read_cluster
 from aether_infra.remote.deployment import WrongClusterError

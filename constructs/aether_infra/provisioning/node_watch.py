@@ -12,10 +12,10 @@ from attrs import define, field
 
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import AetherInfraError
+from aether_infra.messages.progress import report
 from aether_infra.operations.connection import open_access
 from aether_infra.operations.diagnosis import explain_nodes
 from aether_infra.operations.logs import CANNOT_START
-from aether_infra.progress import report
 from aether_infra.provisioning.deployed import read_cluster
 from aether_infra.remote.nodes import PlatformNode
 

@@ -9,8 +9,8 @@ from typing import Final
 
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.stack_state import state_settings
-from aether_infra.local_states import CDKTF_CONFIG, find_state
-from aether_infra.output_directory import DEFAULT_OUTPUT
+from aether_infra.output.directory import DEFAULT_OUTPUT
+from aether_infra.output.local_states import CDKTF_CONFIG, find_state
 from aether_infra.provisioning import refusals
 from aether_infra.synth import DEFAULT_CONFIG
 

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from aether_infra.errors import CommandError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.provisioning.stack import AttributesByAddress, TerraformStack
 from aether_infra.remote.preflight import Switch
 from aether_infra.review.plan import Plan

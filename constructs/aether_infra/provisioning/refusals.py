@@ -21,7 +21,7 @@ from aether_infra.errors import (
     UsageError,
     list_problems,
 )
-from aether_infra.local_states import TwoStatesError
+from aether_infra.output.local_states import TwoStatesError
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.selection import section_options

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.provisioning import refusals
 from aether_infra.remote.preflight import Preflight
 from aether_infra.review.plan import Plan

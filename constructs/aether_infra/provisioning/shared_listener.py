@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final
 
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.provisioning import refusals
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.preflight import Preflight

@@ -14,13 +14,13 @@ from attrs import define, evolve, field, frozen
 
 from aether_infra.cluster.markers import OUTDATED_NODES, WHOLE_RESTART
 from aether_infra.errors import CommandError
-from aether_infra.output_directory import (
+from aether_infra.messages.progress import report
+from aether_infra.output.directory import (
     EXTENSION,
     check_saved,
     read_stack,
     stack_directory,
 )
-from aether_infra.progress import report
 from aether_infra.provisioning import refusals
 from aether_infra.provisioning.apply_progress import ApplyProgress
 from aether_infra.provisioning.events import parse_event

@@ -21,7 +21,7 @@ from typing import Any, Final
 
 from attrs import field, frozen
 
-from aether_infra.output_directory import output_directory
+from aether_infra.output.directory import output_directory
 from aether_infra.provisioning.environment import check_local_workspace, data_directory
 from aether_infra.provisioning.state_copy import StateCopy
 from aether_infra.provisioning.terraform import find_json, run_terraform

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from attrs import define
 
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 
 
 @define

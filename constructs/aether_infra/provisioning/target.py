@@ -19,7 +19,7 @@ from aether_infra.clouds import CLOUDS
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import AetherInfraError
 from aether_infra.kubernetes.remote.preflight import NAMESPACE_UID, find_core_objects, find_workload
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.provisioning import refusals
 from aether_infra.provisioning.data_sources import read_data_sources, read_while_planning
 from aether_infra.provisioning.deployed import combine, read_states

@@ -11,7 +11,7 @@ from typing import Final
 
 from aether_infra.cluster.resource_types import has_role
 from aether_infra.kubernetes.names import REVISION_ANNOTATION
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.provisioning.stack import TerraformStack
 from aether_infra.review.plan import Plan, ResourceChange, find_attribute
 

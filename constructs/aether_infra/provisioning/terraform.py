@@ -26,8 +26,8 @@ from typing import Final
 
 from attrs import define
 
-from aether_infra.output_directory import check_saved, stack_directory
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
+from aether_infra.output.directory import check_saved, stack_directory
 from aether_infra.provisioning.environment import data_directory, init_environment
 from aether_infra.remote.executables import AccessError, Executable, child_environment, handle_signals
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.provisioning.stack import TerraformStack
 from aether_infra.review.dns import is_validation_record
 

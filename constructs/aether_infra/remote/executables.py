@@ -24,7 +24,7 @@ from typing import Any, Final, Self, TypeAlias
 from attrs import evolve, field, frozen
 
 from aether_infra.errors import AetherInfraError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 
 TIMEOUT_SECONDS: Final = 300
 TUNNEL_START_SECONDS: Final = 45

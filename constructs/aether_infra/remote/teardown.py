@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from typing import Final
 
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.nodes import PlatformNode
 from aether_infra.remote.polling import wait_until
 

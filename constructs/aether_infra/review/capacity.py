@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from aether_infra.cluster.resource_types import argument_has_role, find_role, has_role
 from aether_infra.config.summary import WORKER_SCRIPTS
-from aether_infra.plural import count
+from aether_infra.messages.plural import count
 from aether_infra.review.finding import Finding, note
 from aether_infra.review.plan import Plan, ResourceChange
 

@@ -12,7 +12,7 @@ from typing import Any, Final, TypeAlias
 
 from attrs import field, frozen
 
-from aether_infra.template import unescape_literal
+from aether_infra.output.template import unescape_literal
 
 Path: TypeAlias = tuple[str, ...]
 

@@ -15,9 +15,9 @@ from aether_infra.config.cluster_warnings import find_warnings
 from aether_infra.config.problems import join_path
 from aether_infra.config.unknown_keys import find_misspelled_settings
 from aether_infra.errors import Problem
+from aether_infra.messages.wording import render_for_construct
 from aether_infra.terraform.argument_names import name_argument
 from aether_infra.terraform.tree import once_per_construct
-from aether_infra.wording import render_for_construct
 
 
 def annotate(scope: Construct, facts: ClusterFacts, others: Iterable[Problem] = ()) -> None:

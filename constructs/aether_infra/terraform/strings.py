@@ -34,7 +34,7 @@ from aether_infra.cluster.tokens import (
     as_reference,
     is_unknown_number,
 )
-from aether_infra.template import jsonencode, quote_literal
+from aether_infra.output.template import jsonencode, quote_literal
 
 
 def interpolate(expression: str) -> str:

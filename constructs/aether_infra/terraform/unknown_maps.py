@@ -15,7 +15,7 @@ from attrs import frozen
 from cdktf import Token
 
 from aether_infra.cluster.tokens import MAP_TOKEN
-from aether_infra.template import quote, split_template
+from aether_infra.output.template import quote, split_template
 from aether_infra.terraform.strings import to_expression, to_token
 
 Value = TypeVar("Value")

@@ -24,7 +24,7 @@ from twin_clusters import aws_accounts
 
 from aether_infra.cli.main import run
 from aether_infra.cluster.releases import DEFAULT_IMAGE
-from aether_infra.output_directory import stack_directory
+from aether_infra.output.directory import stack_directory
 from aether_infra.provisioning.terraform import stream_terraform
 
 RELEASED = Path(__file__).parents[2] / "aws"

@@ -31,7 +31,7 @@ from aether_infra.cluster.releases import DEFAULT_IMAGE
 from aether_infra.kubernetes import AetherWorkload, KubernetesProvider
 from aether_infra.operations.connection import open_access
 from aether_infra.operations.lock import hold_lock
-from aether_infra.output_directory import read_stack
+from aether_infra.output.directory import read_stack
 
 pytestmark = pytest.mark.timeout(1800)
 KEYS = {

@@ -30,7 +30,7 @@ from upgrade_steps import follow_upgrade_steps
 
 from aether_infra.cli.main import run
 from aether_infra.clouds import load_config
-from aether_infra.output_directory import stack_directory
+from aether_infra.output.directory import stack_directory
 from aether_infra.provisioning.terraform import stream_terraform
 from configs import weekly_except
 

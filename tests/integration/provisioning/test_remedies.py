@@ -20,7 +20,7 @@ from control_plane import wait_until
 from remedy_rig import REFUSALS, STACK, STATE, Operator, open_operator
 from servers import reserve_port
 
-from aether_infra.output_directory import read_stack
+from aether_infra.output.directory import read_stack
 from configs import ROOT
 
 pytestmark = pytest.mark.timeout(1800)

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from aether_infra import app
 from aether_infra.clouds import load_config_text
+from aether_infra.stacks import cdktf_app
 from aether_infra.synth import synthesize
 
 ROOT = Path(__file__).parents[3]
@@ -102,12 +102,12 @@ def test_a_large_fleet_is_written_by_several_processes(
     text = '[cluster]\nname = "c{0}"\n[cloud]\nprovider = "gcp"\n[cloud.gcp]\nproject = "shop-123456"\n'
     text += '[cloud.digitalocean]\ncompute = "vm"\n'
     configs = [load_config_text(text.format(number)) for number in range(2)]
-    monkeypatch.setattr(app, "MIN_CLUSTERS", 1)
-    directories, parts, write_part = [], [], app.write_part
-    monkeypatch.setattr(app, "write_part", lambda *part: parts.append(part) or write_part(*part))
-    for cpus, program in ((1, ""), (2, app.WRITE_PART), (2, "raise SystemExit(1)")):
-        monkeypatch.setattr(app, "count_processors", lambda count=cpus: count)
-        monkeypatch.setattr(app, "WRITE_PART", program)
+    monkeypatch.setattr(cdktf_app, "MIN_CLUSTERS", 1)
+    directories, parts, write_part = [], [], cdktf_app.write_part
+    monkeypatch.setattr(cdktf_app, "write_part", lambda *part: parts.append(part) or write_part(*part))
+    for cpus, program in ((1, ""), (2, cdktf_app.WRITE_PART), (2, "raise SystemExit(1)")):
+        monkeypatch.setattr(cdktf_app, "count_processors", lambda count=cpus: count)
+        monkeypatch.setattr(cdktf_app, "WRITE_PART", program)
         directories.append(tmp_path / f"{len(directories)}")
         names = synthesize(configs, directories[-1])
         assert len(names) == 6

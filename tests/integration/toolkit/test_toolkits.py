@@ -166,7 +166,7 @@ def test_a_docstring_can_have_lines_in_the_first_column() -> None:
 BOTH = f"import os, sys; os.dup2(1, 2); sys.path.append({sysconfig.get_path('purelib')!r})\n"
 """Makes CDKTF importable in the CDK Terrain environment."""
 FLEET = """
-from aether_infra import app
+from aether_infra.stacks import cdktf_app
 from aether_infra.clouds import load_config_text
 from aether_infra.synth import render_stacks
 app.count_processors, app.MIN_CLUSTERS = lambda: 2, 1

@@ -13,7 +13,7 @@ import pytest
 import tomli_w
 from wine import Windows, start_windows, windows_path
 
-from aether_infra.app import MIN_CLUSTERS
+from aether_infra.stacks.cdktf_app import MIN_CLUSTERS
 from configs import BASIC_EXAMPLES, CONFIGS, ROOT
 
 pytestmark = [pytest.mark.weekly, pytest.mark.needs("wine", "micromamba"), pytest.mark.timeout(3600)]

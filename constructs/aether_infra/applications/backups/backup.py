@@ -16,7 +16,7 @@ from aether_infra.applications.packaging.resolver import Resolver
 from aether_infra.applications.repository import checksum, download
 from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import CommandError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ManagementApi, NoResponseError
 from aether_infra.remote.membership import read_membership
 

@@ -14,7 +14,7 @@ from aether_infra.applications.packaging.uploads import UploadRules
 from aether_infra.applications.transaction import Transaction
 from aether_infra.cluster.dialects import Bug
 from aether_infra.errors import CommandError
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.management_api import ManagementApi
 

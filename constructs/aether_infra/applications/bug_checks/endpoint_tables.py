@@ -15,7 +15,7 @@ from aether_infra.applications.desired import SharedState
 from aether_infra.applications.jars import RESOURCES, Blueprint
 from aether_infra.cluster.dialects import ALPHA
 from aether_infra.errors import Problem
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.membership import read_membership

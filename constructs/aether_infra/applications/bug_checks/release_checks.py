@@ -31,7 +31,7 @@ from aether_infra.applications.repository import download
 from aether_infra.cluster.dialects import Bug
 from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import Problem
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.management_api import ManagementApi
 

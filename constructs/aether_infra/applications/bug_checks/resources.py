@@ -15,7 +15,7 @@ from aether_infra.applications.jars import INTERCEPTOR, Slice
 from aether_infra.cluster.dialects import Bug, Dialect
 from aether_infra.config.problems import show
 from aether_infra.errors import Problem
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 
 UNAVAILABLE: Final = {
     "HttpClient": "use java.net.http.HttpClient instead of @Http",

@@ -14,7 +14,7 @@ from aether_infra.applications.desired import Record
 from aether_infra.applications.jars import Blueprint, list_declared_routes
 from aether_infra.applications.responses import Route
 from aether_infra.errors import AetherInfraError, Problem
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.management_api import ManagementApi
 

@@ -11,7 +11,7 @@ from attrs import frozen
 from aether_infra.applications.bug_checks.route_access import UNKNOWN_ACCESS, Access, AccessRules, Callers
 from aether_infra.applications.declared_routes import PUBLIC, DeclaredRoute
 from aether_infra.applications.responses import Route
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 
 
 @frozen

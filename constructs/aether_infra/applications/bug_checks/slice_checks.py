@@ -10,7 +10,7 @@ from aether_infra.applications.bug_checks.resources import check_tables
 from aether_infra.applications.jars import Slice
 from aether_infra.cluster.dialects import Bug, Dialect
 from aether_infra.errors import Problem
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 
 
 def check_slice(dialect: Dialect, settings: Mapping[str, str], jar: Slice) -> Iterator[Problem]:

@@ -8,7 +8,7 @@ from aether_infra.applications import bug_checks
 from aether_infra.applications.jars import Blueprint, Slice
 from aether_infra.cluster.dialects import Bug, Dialect
 from aether_infra.errors import Problem
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 
 
 def check_blueprint(dialect: Dialect, blueprint: Blueprint) -> Iterator[Problem]:

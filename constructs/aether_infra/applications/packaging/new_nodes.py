@@ -10,7 +10,7 @@ from typing import Final
 from aether_infra.applications.ledger import KEEPER_SETTING
 from aether_infra.applications.packaging.uploads import UploadRules
 from aether_infra.applications.responses import read_settings
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ApiError, ManagementApi
 
 REPORT_SECONDS: Final = 45

@@ -33,7 +33,7 @@ from aether_infra.applications.responses import Route
 from aether_infra.cluster.dialects import Bug, Dialect
 from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import CommandError, ConfigError, Problem
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ManagementApi
 
 EMPTY_JAR: Final = b"PK\x05\x06" + bytes(18)

@@ -15,7 +15,7 @@ from aether_infra.applications.packaging import layout
 from aether_infra.cluster.dialects import Bug
 from aether_infra.cluster.jvm_report import Repairs
 from aether_infra.errors import Problem
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.membership import read_membership
 

@@ -12,7 +12,7 @@ from aether_infra.cluster import tags
 from aether_infra.config.keys import for_constructs, keys_of, rule, warning
 from aether_infra.config.problems import join_path, join_words, show
 from aether_infra.errors import Problem
-from aether_infra.wording import Phrase, Text
+from aether_infra.messages.wording import Phrase, Text
 
 MIXED_ROLES: Final = "some roles are existing ones, but the stack creates other IAM roles"
 

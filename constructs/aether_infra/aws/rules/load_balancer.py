@@ -12,7 +12,7 @@ from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.config.keys import for_constructs, rule, safeguard, warning
 from aether_infra.config.problems import show
 from aether_infra.errors import Problem
-from aether_infra.wording import Phrase, Text
+from aether_infra.messages.wording import Phrase, Text
 
 OWN_LOAD_BALANCER_KEYS: Final = (
     "access_logs",

@@ -14,7 +14,7 @@ from aether_infra.cluster.tags import CLUSTER
 from aether_infra.digitalocean.config import DigitaloceanConfig
 from aether_infra.digitalocean.deployed.exchange import PROTECTED
 from aether_infra.digitalocean.remote.access import DOCTL, doctl_cli
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import SSH, AccessError, Executable, ExecutableError
 from aether_infra.remote.preflight import (

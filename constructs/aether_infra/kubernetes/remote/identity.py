@@ -8,7 +8,7 @@ from attrs import frozen
 
 from aether_infra.kubernetes.names import HEADLESS_SERVICE
 from aether_infra.kubernetes.remote.api import INSTANCE, KubernetesApi, KubernetesObject
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.deployment import NotDeployedError, WrongClusterError
 from aether_infra.remote.executables import ExecutableError
 from aether_infra.remote.identity import Identity

@@ -19,7 +19,7 @@ from aether_infra.kubernetes.names import MANAGER, STATEFUL_SET, core_pod_names
 from aether_infra.kubernetes.remote.api import INSTANCE, KubernetesApi, KubernetesObject, Metadata
 from aether_infra.kubernetes.remote.autoscaler import find_autoscaler_warnings
 from aether_infra.kubernetes.remote.recovery import Recovery
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 from aether_infra.remote.executables import AccessError, ExecutableError
 from aether_infra.remote.nodes import (
     MISSING,

@@ -17,7 +17,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 from aether_infra.errors import CommandError, OutputError, Remedy
-from aether_infra.progress import report
+from aether_infra.messages.progress import report
 
 DEFAULT_OUTPUT: Final = "cdktf.out"
 OUTPUT_VARIABLE: Final = "CDKTF_OUTDIR"

@@ -19,7 +19,7 @@ from aether_infra.clouds import CLOUDS
 from aether_infra.cluster.markers import NEXT_STEPS_OUTPUT
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.errors import MissingExtraError, OutputError
-from aether_infra.output_directory import write_manifest
+from aether_infra.output.directory import write_manifest
 from aether_infra.toolkit.selection import find_extra, uses_terrain
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from aether_infra.config.state import without_locks
-from aether_infra.local_states import redirect_states, restore_paths
+from aether_infra.output.local_states import redirect_states, restore_paths
 
 STACK_FILE: Final = "cdk.tf.json"
 BACKEND_RECORD: Final = ".terraform/terraform.tfstate"

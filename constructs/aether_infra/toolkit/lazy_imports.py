@@ -37,7 +37,7 @@ def import_on_use(package: str, modules: Mapping[str, str]) -> Callable[[str], o
 
 
 def _advise_on_extra(package: str) -> str:
-    from aether_infra.extras import advise_installing  # noqa: PLC0415 - slow to import
+    from aether_infra.messages.extras import advise_installing  # noqa: PLC0415 - slow to import
 
     cloud = package.partition(".")[2]
     return advise_installing(find_extra("workload" if cloud in {"", "kubernetes"} else cloud))

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from aether_infra.errors import Remedy, UsageError
-from aether_infra.output_directory import DEFAULT_OUTPUT
+from aether_infra.output.directory import DEFAULT_OUTPUT
 
 CDKTF_CONFIG: Final = "cdktf.json"
 CONFIGURED_PATHS: Final = "configured_state_paths"

@@ -1,0 +1,1 @@
+"""The parts of messages that all packages share, and how commands report their progress."""

@@ -1,0 +1,1 @@
+"""What synthesis leaves on disk: `cdktf.out`, the expressions in its JSON, and the local states beside it."""

@@ -1,0 +1,1 @@
+"""Builds the stacks of configuration files, and connects them to their states."""
