@@ -24,8 +24,8 @@ from aether_infra.cli.main import cli
 from aether_infra.clouds import CLOUDS, SECTIONS, load_config_text
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.keys import REQUIRED, keys_of, tables_of
-from aether_infra.manager.api import ApiKeys, create_app
 from aether_infra.manager.demo import create_demo_manager
+from aether_infra.manager.http_api import ApiKeys, create_app
 
 TESTS = Path(__file__).parents[1] / "tests"
 NAMES_FILE = TESTS / "previous/names.txt"

@@ -11,7 +11,7 @@ from typing import Any
 
 from local_cluster import OPERATOR_KEY, WORK, log, main
 
-from aether_infra.manager.manager import create_manager
+from aether_infra.manager.assembly import create_manager
 from rig.availability_cluster import OVERLOADS, AvailabilityCluster
 from rig.balancer import Balancer
 from rig.load import Request, open_loop

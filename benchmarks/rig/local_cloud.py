@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import local_cluster
 from attrs import define, evolve
 
-from aether_infra.manager.cloud import CloudError, DnsRecord, NoCapacityError, Node, NodeSpec
+from aether_infra.manager.cloud_interface import CloudError, DnsRecord, NoCapacityError, Node, NodeSpec
 
 
 @define(eq=False)

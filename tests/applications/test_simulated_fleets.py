@@ -17,7 +17,7 @@ from aether_infra.applications import session
 from aether_infra.applications.backups import backup
 from aether_infra.applications.core_reports import CoreReports
 from aether_infra.applications.jars import Blueprint
-from aether_infra.applications.workers import wait_for_workers
+from aether_infra.applications.worker_wait import wait_for_workers
 from aether_infra.cli.main import run
 from aether_infra.cluster.worker_report import WORKER_KEY
 from aether_infra.operations.health import check_cluster

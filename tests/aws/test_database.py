@@ -18,7 +18,7 @@ from synthesis import synthesized_stacks
 
 from aether_infra import aws
 from aether_infra.aws.config import AwsConfig
-from aether_infra.aws.database import POOL, read_root_certificates
+from aether_infra.aws.database_settings import POOL, read_root_certificates
 from aether_infra.aws.regions import REGIONS
 from aether_infra.clouds import SECTIONS, load_config_text
 from aether_infra.cluster.releases import DEFAULT_IMAGE

@@ -11,7 +11,7 @@ from attrs import evolve
 
 from aether_infra.aws.remote.network_acls import check_network_acls
 from aether_infra.clouds import load_config_text
-from aether_infra.remote.responses import parse
+from aether_infra.remote.cli_output import parse
 
 PRIVATE = ["subnet-00000001", "subnet-00000002"]
 PUBLIC = ["subnet-00000003", "subnet-00000004"]

@@ -7,9 +7,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from aether_infra.aws.remote.reachability import check_prefix_lists, check_subnets
+from aether_infra.aws.remote.route_checks import check_prefix_lists, check_subnets
 from aether_infra.clouds import load_config_text
-from aether_infra.remote.responses import parse
+from aether_infra.remote.cli_output import parse
 
 PRIVATE = ["subnet-00000001", "subnet-00000002"]
 PUBLIC = ["subnet-00000003", "subnet-00000004"]

@@ -13,10 +13,10 @@ from synthesis import synthesized_stacks
 
 from aether_infra import aws
 from aether_infra.cli.main import run
-from aether_infra.cluster.requirements import PEERS, RECORD
+from aether_infra.cluster.requirement_format import PEERS, RECORD
 from aether_infra.review.changes import Review, review_change
 from aether_infra.review.report import describe_review
-from aether_infra.review.requirements import list_additions
+from aether_infra.review.requirement_changes import list_additions
 
 HERE = "eu-west-1:123456789012"
 ROLE = "arn:aws:iam::123456789012:role/"

@@ -10,10 +10,10 @@ import pytest
 from attrs import frozen
 
 from aether_infra.aws.remote.preflight import AwsPreflight
-from aether_infra.aws.remote.requirements import find_unmet
+from aether_infra.aws.remote.requirement_checks import find_unmet
 from aether_infra.clouds import load_config_text
-from aether_infra.cluster.requirements import Requirement
-from aether_infra.remote.responses import parse
+from aether_infra.cluster.requirement_format import Requirement
+from aether_infra.remote.cli_output import parse
 
 ROLE = "arn:aws:iam::123456789012:role/teams/deploy"
 RESOURCE = "arn:aws:secretsmanager:{}:123456789012:secret:shop"

@@ -15,7 +15,7 @@ from stack_order import find_dependencies
 
 from aether_infra.clouds import load_config_text
 from aether_infra.errors import ConfigError
-from aether_infra.manager.cloud import read_settings
+from aether_infra.manager.cloud_interface import read_settings
 from aether_infra.review.changes import review_change
 from configs import ROOT, with_workers
 

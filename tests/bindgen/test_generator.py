@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 
 from aether_infra.bindgen.__main__ import main
-from aether_infra.bindgen.names import RESERVED, camel_case, python_names
-from aether_infra.bindgen.package import generate
-from aether_infra.bindgen.schema import SchemaError, read, select_entities
+from aether_infra.bindgen.provider_package import generate
+from aether_infra.bindgen.provider_schema import SchemaError, read, select_entities
+from aether_infra.bindgen.python_names import RESERVED, camel_case, python_names
 
 ROOT = Path(__file__).parents[2]
 EVERY = Path(__file__).with_name("every.json")

@@ -19,7 +19,7 @@ from demo_types import rename_response
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aether_infra.applications import responses, rollout, session, strategies
+from aether_infra.applications import instance_control, responses, session, strategies
 from aether_infra.applications.desired import Entry, Record, Version
 from aether_infra.applications.jars import Resource, parse_manifest, read_slice
 from aether_infra.cli.main import run
@@ -45,7 +45,7 @@ def nodes(monkeypatch: pytest.MonkeyPatch) -> Iterator[Nodes]:
     """A cluster without applications."""
     monkeypatch.setenv("AETHER_API_KEY", "admin-key")
     monkeypatch.setattr(session, "POLL_SECONDS", 0.01)
-    monkeypatch.setattr(rollout, "SETTLE_SECONDS", 1)
+    monkeypatch.setattr(instance_control, "SETTLE_SECONDS", 1)
     monkeypatch.setattr(strategies, "PUBLISH_SECONDS", 0)
     fake = application_api.Cluster(KEYS, storage="ok")
     with application_api.serve(fake) as url:
@@ -371,7 +371,7 @@ def test_full_disks_stop_nothing(fake, build, capsys):
 def test_deployment_that_no_quorum_can_save_is_rolled_back(nodes, fake, build, monkeypatch, capsys):
     assert run(["app", "deploy", *build()]) == 0
     monkeypatch.setattr(
-        rollout.SliceRollout, "settle", lambda *_, **__: setattr(fake, "storage", "unwritable")
+        instance_control.SliceRollout, "settle", lambda *_, **__: setattr(fake, "storage", "unwritable")
     )
     assert run(["app", "deploy", *build("1.1.0", "Howdy")]) == 1
     assert "/data is full or read-only on node-1, node-2, node-3" in capsys.readouterr().err

@@ -15,12 +15,12 @@ import pytest
 from attrs import evolve
 from library_jars import read_files
 
-from aether_infra.applications import rollout, session, strategies
+from aether_infra.applications import instance_control, session, strategies
 from aether_infra.applications.forwarding_workers import PROBLEM, UPGRADE_STEP
 from aether_infra.applications.jars import BLUEPRINT, MANIFEST, RESOURCES, Blueprint
 from aether_infra.applications.unrepaired_nodes import OFF_PROBLEM, OUTDATED_PROBLEM
 from aether_infra.cli import app, app_backup
-from aether_infra.cli.connection import Connection
+from aether_infra.cli.connection_options import Connection
 from aether_infra.cli.main import run
 from aether_infra.clouds import load_config
 from aether_infra.cluster.jvm_report import format_repaired
@@ -112,7 +112,7 @@ def cluster(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("AETHER_API_KEY", "admin-key")
     monkeypatch.setattr(session, "POLL_SECONDS", 0.01)
-    monkeypatch.setattr(rollout, "SETTLE_SECONDS", 1)
+    monkeypatch.setattr(instance_control, "SETTLE_SECONDS", 1)
     monkeypatch.setattr(strategies, "PUBLISH_SECONDS", 0)
     fake = Cluster({"admin-key": "ADMIN"}, storage="ok")
     fake.report(format_repaired(1536))

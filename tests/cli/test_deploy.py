@@ -25,12 +25,12 @@ from aether_infra.clouds import load_config
 from aether_infra.cluster.markers import OUTDATED_NODES, WHOLE_RESTART
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.errors import CommandError
-from aether_infra.operations.lock import LockRecord
+from aether_infra.operations.restart_lock import LockRecord
 from aether_infra.output.directory import EXTENSION
-from aether_infra.provisioning.deploy import Deployment as Run
+from aether_infra.provisioning.deploy_stacks import Deployment as Run
 from aether_infra.provisioning.deployed import read_cluster
-from aether_infra.provisioning.health import wait_until_healthy
-from aether_infra.provisioning.stack import SavedPlan, TerraformStack
+from aether_infra.provisioning.outcome import wait_until_healthy
+from aether_infra.provisioning.terraform_runner import SavedPlan, TerraformStack
 from aether_infra.remote.management_api import TIMEOUT_SECONDS
 from aether_infra.review.plan import parse_plan
 
@@ -122,9 +122,9 @@ def project(deployed: Deployment, monkeypatch: pytest.MonkeyPatch) -> Deployment
     monkeypatch.setenv("FAKE_TERRAFORM_DATA", json.dumps(DATA))
     for module in ("cli.deploy", "provisioning.destroy"):
         monkeypatch.setattr(f"aether_infra.{module}.synthesize", write_stacks)
-    monkeypatch.setattr("aether_infra.provisioning.health.SETTLE_SECONDS", 0)
-    monkeypatch.setattr("aether_infra.provisioning.health.CAPACITY_SECONDS", 0)
-    monkeypatch.setattr("aether_infra.provisioning.destroy.SEARCH_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.provisioning.outcome.SETTLE_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.provisioning.outcome.CAPACITY_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.provisioning.destroy_stacks.SEARCH_SECONDS", 0)
     return deployed
 
 
@@ -182,7 +182,7 @@ def test_a_workload_that_cannot_be_planned_waits_for_a_new_output(action: str) -
 def test_health_is_unknown_behind_a_firewall_but_a_refusal_is_a_failure(
     deployed: Deployment, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("aether_infra.provisioning.health.SETTLE_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.provisioning.outcome.SETTLE_SECONDS", 0)
     instances = [{"id": f"i{n}", "display-name": f"shop-node-{n}", "freeform-tags": {}} for n in (1, 2, 3)]
     running = {
         "oci compute instance list": {"data": [each | {"lifecycle-state": "RUNNING"} for each in instances]}

@@ -13,7 +13,7 @@ import pytest
 from aether_infra.cli.bundled import ROOT
 from aether_infra.cli.install_cdktf import SCRIPT, write_launcher
 from aether_infra.cli.main import run
-from aether_infra.toolkit.fast_cdktf.node import find_node
+from aether_infra.toolkit.fast_cdktf.nodejs import find_node
 
 pytestmark = pytest.mark.further
 PROGRAM = "console.log(JSON.stringify(process.argv.slice(2))); process.exitCode = 7;"

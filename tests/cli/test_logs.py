@@ -10,8 +10,8 @@ import pytest
 from deployed_cluster import LABELS, Deployment
 
 from aether_infra.cli.main import run
-from aether_infra.operations.logs import Level, LevelFilter, LogReader
-from aether_infra.remote.logs import LogEntry
+from aether_infra.operations.merged_logs import Level, LevelFilter, LogReader
+from aether_infra.remote.node_logs import LogEntry
 
 NOW = datetime.now(UTC) + timedelta(days=1)
 LINE = "\x1b[31mstarted\x1b[0m \x1b]0;title\x07"

@@ -180,7 +180,7 @@ def test_outputs_lead_to_the_load_balancer(
 def test_outputs_never_send_a_key_to_a_public_address_without_tls(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("aether_infra.remote.encryption.ip_address", lambda _: IPv4Address("203.0.113.9"))
+    monkeypatch.setattr("aether_infra.remote.safe_addresses.ip_address", lambda _: IPv4Address("203.0.113.9"))
     file, url = tmp_path / "outputs.json", f"http://127.0.0.1:{reserve_port()}"
     file.write_text(json.dumps({"runtime": {"value": {"management_url": url}}}), "utf-8")
     assert run(["status", "--outputs", str(file)]) == 1

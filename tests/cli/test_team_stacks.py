@@ -15,7 +15,7 @@ from team_stacks import IMAGE, TeamStack, list_blocks, load, render
 
 from aether_infra.cli import tunnel
 from aether_infra.cli.main import run
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.remote.restarts import DONE
 
 pytestmark = pytest.mark.emulated

@@ -35,13 +35,14 @@ fs.writeSync(3, buffer);
 
 
 def test_the_kernel_does_not_mistake_the_first_open_file_for_its_pipe(run, tmp_path):
-    from aether_infra.toolkit.fast_cdktf import kernel, node
+    from aether_infra.toolkit.fast_cdktf import kernel, nodejs
 
     for name, content in {"windows.cjs": FIRST_FILE_IS_3, "jsii.cjs": READ_A_FILE, "file": "file"}.items():
         (tmp_path / name).write_text(content, "utf-8")
     script = Path(kernel.__file__).with_suffix(".cjs")
     assert (
-        run(node.find_node(), "--require=./windows.cjs", script, tmp_path / "jsii.cjs", text="pipe") == "file"
+        run(nodejs.find_node(), "--require=./windows.cjs", script, tmp_path / "jsii.cjs", text="pipe")
+        == "file"
     )
 
 

@@ -15,7 +15,7 @@ import pytest
 from real_terraform import read_unprotected
 from synthesis import synthesized_stacks
 
-from aether_infra.review.stack import Stack
+from aether_infra.review.synthesized_stack import Stack
 from configs import ROOT
 
 DIGEST = re.compile(r"(?:md5|sha\d+)\(|-(?=[a-f]*\d)[0-9a-f]{6,}$")

@@ -11,7 +11,7 @@ from supervisor_files import RUN_MAIN_PROGRAM, confine, load_functions, read_sou
 
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.operations.causes import CAUSES
-from aether_infra.operations.logs import SERVING, STARTING
+from aether_infra.operations.merged_logs import SERVING, STARTING
 from aether_infra.operations.restart_history import parse_restarts
 
 LINK_ERROR = """WARNING: A restricted method in java.lang.System has been called

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from aether_infra.cluster.requirements import Requirement, subtract
+from aether_infra.cluster.requirement_format import Requirement, subtract
 
 
 def rule(peer: str, port: int | str | None = 443, protocol: str = "tcp", **fields: Any) -> dict[str, Any]:

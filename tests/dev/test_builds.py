@@ -10,8 +10,8 @@ from types import SimpleNamespace
 import pytest
 from demo_builds import JAR, build_demo, write_target
 
-from aether_infra.dev import builds as module
-from aether_infra.dev.builds import PATIENT_SECONDS, QUIET_SECONDS, Builds
+from aether_infra.dev import build_watcher as module
+from aether_infra.dev.build_watcher import PATIENT_SECONDS, QUIET_SECONDS, Builds
 from aether_infra.errors import ConfigError
 
 NEW = build_demo("Howdy")

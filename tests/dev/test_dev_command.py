@@ -28,10 +28,10 @@ from aether_infra.applications.node_jvms import read_jvms
 from aether_infra.applications.packing import pack_jar
 from aether_infra.cli import dev
 from aether_infra.cli.main import run
-from aether_infra.dev import builds, keys, node
+from aether_infra.dev import build_watcher, local_node, node_keys
 from aether_infra.errors import CommandError
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 JAVA = """
 import json, os, sys
@@ -116,18 +116,18 @@ def computer(tmp_path, monkeypatch):
         monkeypatch.setenv(name, str(tmp_path / value))
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / "tmp"))
     monkeypatch.setattr(application_api, "NODES", ("node-1",))
-    monkeypatch.setattr(keys, "_generate_key", lambda: "key")
+    monkeypatch.setattr(node_keys, "_generate_key", lambda: "key")
     for module, name in (
         (session, "POLL_SECONDS"),
-        (node, "POLL_SECONDS"),
+        (local_node, "POLL_SECONDS"),
         (strategies, "PUBLISH_SECONDS"),
     ):
         monkeypatch.setattr(module, name, 0.001)
     for name in ("QUIET_SECONDS", "PATIENT_SECONDS"):
-        monkeypatch.setattr(builds, name, 0)
+        monkeypatch.setattr(build_watcher, name, 0)
     fake = SingleNode({"key": "ADMIN"}, home=tmp_path / "jdk")
     with application_api.serve(fake) as url:
-        monkeypatch.setattr(node, "free_port", lambda: int(url.rpartition(":")[2]))
+        monkeypatch.setattr(local_node, "free_port", lambda: int(url.rpartition(":")[2]))
         yield Computer(tmp_path, fake, ManagementApi(url, "key"), reserve_port(), monkeypatch)
 
 
@@ -162,7 +162,7 @@ def test_the_node_gets_nothing_of_a_real_cluster(computer, capsys, monkeypatch):
 
 
 def test_the_keys_are_random():
-    generated = [keys.LocalKeys.choose(None, None, ["admin"]) for _ in range(2)]
+    generated = [node_keys.LocalKeys.choose(None, None, ["admin"]) for _ in range(2)]
     assert len({key for each in generated for key in (each.admin, each.client, each.by_role["admin"])}) == 6
 
 
@@ -437,7 +437,7 @@ def test_nothing_is_deployed_unless_the_node_is_right(behavior, code, message, c
 
 
 def test_a_wrong_jar_is_named_even_if_the_node_exits_before_the_first_check(computer, capsys, monkeypatch):
-    monkeypatch.setattr(node.LocalNode, "_find_time_on_duty", lambda self: self._process.wait(30) and 0)
+    monkeypatch.setattr(local_node.LocalNode, "_find_time_on_duty", lambda self: self._process.wait(30) and 0)
     assert computer.run(repairs=["loaded", "unknown class"], exits=1) == 1
     assert "[2J\nerror: the repairs do not fit the node's JAR: unknown class" in capsys.readouterr().err
 

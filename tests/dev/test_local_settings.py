@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from doc_pages import ROOT
 
-from aether_infra.dev.settings import TABLES, read_settings
+from aether_infra.dev.local_settings import TABLES, read_settings
 from aether_infra.errors import ConfigError
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from aether_infra.dev.variables import read_variables
+from aether_infra.dev.local_variables import read_variables
 
 FILE = "# A comment\nZIP=007\nFLAG=true\nURL=https://example.com/?a=b#c\nNAME=Zoë ${HOME}\nPEM='one\ntwo'\nEMPTY=\n"
 VALUES = {

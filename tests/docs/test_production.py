@@ -12,7 +12,7 @@ import tomli_w
 from doc_pages import merge
 from production_guide import COMMANDS, SCALING
 
-from aether_infra.aws.database import POOL
+from aether_infra.aws.database_settings import POOL
 from aether_infra.cli.main import run
 from aether_infra.clouds import load_config_text
 

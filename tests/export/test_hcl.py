@@ -7,9 +7,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from aether_infra.export.hcl import Expression, Writer
-from aether_infra.export.module import create_module
+from aether_infra.export.module_files import create_module
+from aether_infra.export.module_variables import Variables
 from aether_infra.export.source import SourceStack
-from aether_infra.export.variables import Variables
 from aether_infra.output.template import quote, split_template, unquote
 
 SCRIPT = '# start\necho "$${A}"\n\n\n\n'

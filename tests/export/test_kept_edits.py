@@ -10,10 +10,10 @@ import pytest
 from aether_infra.errors import ConfigError
 from aether_infra.export.edits import Edits, read_edits
 from aether_infra.export.git_rules import keep_git_rules
-from aether_infra.export.module import create_module
+from aether_infra.export.module_files import create_module
+from aether_infra.export.module_variables import Variable, Variables
 from aether_infra.export.source import SourceStack
 from aether_infra.export.tfvars import find_assignments
-from aether_infra.export.variables import Variable, Variables
 
 VALUES = [
     "1.5",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from aether_infra.export.variables import Variables
+from aether_infra.export.module_variables import Variables
 
 VARIABLES = Variables(
     replacements={"node:1-variable0": ("node:1", "var.image"), "710": ("7", "var.max_nodes")}

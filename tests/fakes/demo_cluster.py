@@ -10,10 +10,10 @@ from attrs import define, field
 
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.manager.aether import AetherError
-from aether_infra.manager.cloud import Node, NodeProvider
+from aether_infra.manager.assembly import RuntimeManager, create_manager
+from aether_infra.manager.cloud_interface import Node, NodeProvider
 from aether_infra.manager.demo import API_KEY, DemoAether, DemoCloud, Instance
 from aether_infra.manager.journal import Operation
-from aether_infra.manager.manager import RuntimeManager, create_manager
 from aether_infra.manager.operations import Timeouts
 
 

@@ -344,7 +344,7 @@ def deployed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Deploy
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PATH", str(tmp_path / "bin"))
     monkeypatch.setattr("aether_infra.remote.polling.POLL_SECONDS", 0)
-    monkeypatch.setattr("aether_infra.operations.membership.ELECTION_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.operations.node_health.ELECTION_SECONDS", 0)
     monkeypatch.setattr(
         "aether_infra.aws.remote.access.sleep", partial(cli_locks.pass_time, tmp_path / "bin")
     )

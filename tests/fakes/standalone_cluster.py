@@ -11,9 +11,9 @@ from attrs import define, evolve, field
 from demo_cluster import DemoCluster, DirectAether
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.manager.cloud import Node, NodeSpec
+from aether_infra.manager.assembly import create_manager
+from aether_infra.manager.cloud_interface import Node, NodeSpec
 from aether_infra.manager.demo import API_KEY, DemoCloud, Instance
-from aether_infra.manager.manager import create_manager
 
 CPU_SECONDS = 75
 """`measure-cpu.sh` keeps a value for `PROBE_INTERVAL`, and up to one `REPORT_INTERVAL` more."""

@@ -12,7 +12,7 @@ from stack_json import render_app
 
 from aether_infra import gcp
 from aether_infra.review.predict import predict_plans
-from aether_infra.review.stack import Stack
+from aether_infra.review.synthesized_stack import Stack
 from aether_infra.terraform.moves import move_construct
 from configs import ROOT
 

@@ -15,8 +15,8 @@ from aether_infra.kubernetes import AetherWorkload, KubernetesResource
 from aether_infra.kubernetes.constructs.blocks import merge_blocks
 from aether_infra.kubernetes.constructs.manager import Manager
 from aether_infra.kubernetes.constructs.placement import ZONE, Placement
-from aether_infra.kubernetes.names import NODE_CONTAINER
-from aether_infra.review.stack import Stack
+from aether_infra.kubernetes.shared_names import NODE_CONTAINER
+from aether_infra.review.synthesized_stack import Stack
 
 PREFERRED = "preferred_during_scheduling_ignored_during_execution"
 REQUIRED = "required_during_scheduling_ignored_during_execution"

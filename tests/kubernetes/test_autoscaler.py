@@ -13,7 +13,7 @@ from cdktf import App, TerraformStack, Testing
 
 from aether_infra.clouds import load_config_text
 from aether_infra.kubernetes import NODE_POOL, AetherWorkload, on_pool
-from aether_infra.kubernetes.remote.api import KubernetesApi
+from aether_infra.kubernetes.remote.api_server import KubernetesApi
 from aether_infra.kubernetes.remote.pods import Pods
 from aether_infra.kubernetes.remote.preflight import _serves_metrics
 from aether_infra.operations.platform_health import check_autoscaler

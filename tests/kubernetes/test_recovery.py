@@ -8,10 +8,10 @@ from unittest.mock import Mock
 
 import pytest
 
-from aether_infra.kubernetes.names import ZONE
-from aether_infra.kubernetes.remote.api import KubernetesApi, Metadata
+from aether_infra.kubernetes.remote.api_server import KubernetesApi, Metadata
+from aether_infra.kubernetes.remote.lost_nodes import Recovery
 from aether_infra.kubernetes.remote.pods import PodRestarter, Pods
-from aether_infra.kubernetes.remote.recovery import Recovery
+from aether_infra.kubernetes.shared_names import ZONE
 from aether_infra.remote.executables import AccessError, ExecutableError
 
 ABANDONED = {

@@ -14,7 +14,7 @@ from virtual_time import run
 
 from aether_infra.cluster.releases import DEFAULT_RELEASE
 from aether_infra.manager.aether import AetherClient, Health
-from aether_infra.manager.cloud import Node
+from aether_infra.manager.cloud_interface import Node
 
 NODES = [
     Node(id=f"i-{n}", node_id=f"node-{n}", role="core", state="running", address=f"10.0.0.{n}")

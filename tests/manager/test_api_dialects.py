@@ -14,10 +14,10 @@ from virtual_time import run
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.releases import DEFAULT_RELEASE, RELEASES, Release
 from aether_infra.manager.aether import AetherClient, Health
-from aether_infra.manager.cloud import NodeSpec
+from aether_infra.manager.assembly import RuntimeManager, create_manager
+from aether_infra.manager.cloud_interface import NodeSpec
 from aether_infra.manager.demo import API_KEY, DemoAether, DemoCloud
 from aether_infra.manager.journal import Operation
-from aether_infra.manager.manager import RuntimeManager, create_manager
 
 SIZE = {"core_nodes": 3, "min_nodes": 4, "max_nodes": 6}
 NAMES = ["node-1", "node-2", "node-3"]

@@ -9,7 +9,7 @@ import pytest
 from botocore.exceptions import ClientError, ConnectTimeoutError, NoCredentialsError
 
 from aether_infra.aws.nodes import Ec2Nodes, Ec2Settings, Route53Zone, translate_errors
-from aether_infra.manager.cloud import CloudError, DnsRecord, NoCapacityError, NodeSpec
+from aether_infra.manager.cloud_interface import CloudError, DnsRecord, NoCapacityError, NodeSpec
 
 SETTINGS = Ec2Settings(
     region="us-west-2",

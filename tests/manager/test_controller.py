@@ -15,11 +15,11 @@ from virtual_time import run
 
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.manager.aether import Health
-from aether_infra.manager.cloud import Node
+from aether_infra.manager.cloud_interface import Node
+from aether_infra.manager.cluster_load import Load
 from aether_infra.manager.controller import ClusterSnapshot, Scaling, decide
 from aether_infra.manager.health_port import SupervisorState
 from aether_infra.manager.journal import Operation, Scale
-from aether_infra.manager.load import Load
 from aether_infra.manager.observer import Observation
 
 CLUSTER = AetherCluster(name="orders", core_nodes=3, min_nodes=4, max_nodes=10)

@@ -27,7 +27,7 @@ from virtual_time import run
 
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.errors import AetherInfraError
-from aether_infra.manager.cloud import CloudError, NoCapacityError, Node, NodeProvider
+from aether_infra.manager.cloud_interface import CloudError, NoCapacityError, Node, NodeProvider
 from aether_infra.manager.controller import Scaling
 from aether_infra.manager.demo import DemoCloud, Instance
 from aether_infra.manager.journal import Operation, Scale

@@ -11,7 +11,7 @@ import pytest
 from demo_cluster import create_demo_cluster
 from virtual_time import run
 
-from aether_infra.manager.cloud import NodeSpec
+from aether_infra.manager.cloud_interface import NodeSpec
 from aether_infra.manager.journal import Journal, JournalError, Operation
 
 

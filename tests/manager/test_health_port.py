@@ -8,7 +8,7 @@ from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 from virtual_time import run
 
-from aether_infra.manager.cloud import Node
+from aether_infra.manager.cloud_interface import Node
 from aether_infra.manager.health_port import MAX_BYTES, HealthPortClient, find_gauge
 
 WORKER = Node(id="i-1", node_id="worker-1", role="worker", state="running", address="10.0.0.9")

@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from fake_node_apis.kubernetes import KUBECONFIG
 
 from aether_infra.kubernetes.nodes import KubernetesNodes, KubernetesSettings
-from aether_infra.manager.cloud import CloudError
+from aether_infra.manager.cloud_interface import CloudError
 
 PEM = serialization.Encoding.PEM
 

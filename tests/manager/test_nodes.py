@@ -16,7 +16,7 @@ from fake_node_apis import PROVIDERS, open_deployment
 from fake_node_apis.server import FakeDeployment
 
 from aether_infra.cluster.tags import node_tags
-from aether_infra.manager.cloud import CloudError, DnsRecord, NoCapacityError, Node, NodeSpec
+from aether_infra.manager.cloud_interface import CloudError, DnsRecord, NoCapacityError, Node, NodeSpec
 
 pytestmark = pytest.mark.further  # each cloud's SDK takes seconds to import
 

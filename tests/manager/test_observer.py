@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from aether_infra.manager.aether import Health
-from aether_infra.manager.cloud import Node
+from aether_infra.manager.cloud_interface import Node
 from aether_infra.manager.observer import Observer
 
 

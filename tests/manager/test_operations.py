@@ -13,9 +13,9 @@ from demo_cluster import DemoCluster, create_demo_cluster
 from virtual_time import run
 
 from aether_infra.cluster.api_keys import Permission
-from aether_infra.manager.api import Caller, get_node
-from aether_infra.manager.cloud import CloudError, NoCapacityError, Node, NodeSpec
+from aether_infra.manager.cloud_interface import CloudError, NoCapacityError, Node, NodeSpec
 from aether_infra.manager.demo import DemoCloud
+from aether_infra.manager.http_api import Caller, get_node
 from aether_infra.manager.journal import Operation
 from aether_infra.manager.operations import REFRESH_SECONDS, NotFoundError, RejectedError
 

@@ -14,9 +14,9 @@ import pytest
 from aether_infra.cli import serve
 from aether_infra.cluster.releases import DEFAULT_RELEASE
 from aether_infra.errors import MissingExtraError
-from aether_infra.manager.cloud import read_settings
+from aether_infra.manager.assembly import create_manager
+from aether_infra.manager.cloud_interface import read_settings
 from aether_infra.manager.controller import Scaling
-from aether_infra.manager.manager import create_manager
 
 ROOT = Path(__file__).parents[2]
 EARLIER: dict[str, Any] = json.loads(Path(__file__).with_name("runtime-9dde9ee.json").read_text("utf-8"))

@@ -18,7 +18,7 @@ from servers import TIMEOUT_SECONDS, run_demo_manager, wait_for
 
 from aether_infra.cli.node import command
 from aether_infra.cluster.api_keys import ApiKeyError, Permission
-from aether_infra.manager.api import ApiKeys
+from aether_infra.manager.http_api import ApiKeys
 from aether_infra.manager.server import MAX_BODY_BYTES, Guard, is_private
 
 KEYS = {role: f"{role.lower()}-0123456789abcdef" for role in Permission.__members__}

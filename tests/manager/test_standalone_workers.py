@@ -11,10 +11,10 @@ from standalone_cluster import StandaloneCluster, create_standalone_cluster
 from virtual_time import run
 
 from aether_infra.cluster.api_keys import Permission
-from aether_infra.manager.api import Caller, get_node
-from aether_infra.manager.api import describe as describe_cluster
-from aether_infra.manager.cloud import NodeSpec
+from aether_infra.manager.cloud_interface import NodeSpec
 from aether_infra.manager.demo import APPLICATION, Instance
+from aether_infra.manager.http_api import Caller, get_node
+from aether_infra.manager.http_api import describe as describe_cluster
 
 FAILED = "failed 0;;;it cannot start org.example:demo"
 

@@ -9,9 +9,9 @@ from attrs import evolve
 from virtual_time import run
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.manager.cloud import Node, NodeSpec
+from aether_infra.manager.assembly import create_manager
+from aether_infra.manager.cloud_interface import Node, NodeSpec
 from aether_infra.manager.demo import API_KEY, DemoAether, DemoCloud
-from aether_infra.manager.manager import create_manager
 
 SIZE = {"core_nodes": 3, "min_nodes": 4, "max_nodes": 8}
 RUNTIME = {"provider": "demo", "region": "memory", "cluster_name": "orders", "scaling": {}, **SIZE}

@@ -10,7 +10,7 @@ import role_permissions
 from fake_node_apis import open_deployment
 
 from aether_infra.cluster.tags import node_tags
-from aether_infra.manager.cloud import Node, NodeSpec
+from aether_infra.manager.cloud_interface import Node, NodeSpec
 from configs import ROOT
 
 OLD = Node(id="old", node_id="", role="worker", state="running", autoscaled=True)

@@ -11,13 +11,13 @@ from deployed_cluster import Deployment
 
 from aether_infra.applications import observed
 from aether_infra.cli.main import run
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.errors import CommandError
 from aether_infra.operations import health
 from aether_infra.operations.causes import CAUSES
-from aether_infra.provisioning import health as verdict
+from aether_infra.provisioning import outcome as verdict
 from aether_infra.remote.management_api import ManagementApi, NoResponseError
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 Capture = pytest.CaptureFixture[str]
 

@@ -15,9 +15,9 @@ from servers import reserve_port
 from aether_infra.cli.main import run
 from aether_infra.operations.connection import NoRouteError, open_api
 from aether_infra.remote.deployment import WrongClusterError
-from aether_infra.remote.encryption import keeps_keys_private
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.management_api import ApiError, ManagementApi
+from aether_infra.remote.safe_addresses import keeps_keys_private
 
 
 @pytest.fixture

@@ -13,8 +13,8 @@ import pytest
 from deployed_cluster import LABELS, READY, TASKS, Deployment, Servers, task
 
 from aether_infra.cli.main import run
-from aether_infra.cli.target import Target
-from aether_infra.operations.logs import CANNOT_START, JOINED, NOT_READY, SERVING
+from aether_infra.cli.target_options import Target
+from aether_infra.operations.merged_logs import CANNOT_START, JOINED, NOT_READY, SERVING
 from aether_infra.operations.platform_health import START_REMEDY
 from aether_infra.provisioning import node_watch
 

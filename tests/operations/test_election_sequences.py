@@ -10,10 +10,10 @@ from attrs import define, field
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.quorum import blocking_nodes
 from aether_infra.cluster.releases import DEFAULT_RELEASE
-from aether_infra.operations import membership
-from aether_infra.operations.membership import Observation, Verdicts
+from aether_infra.operations import node_health
+from aether_infra.operations.node_health import Observation, Verdicts
 from aether_infra.remote.deployment import DeployedCluster
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.remote.inventory import PlatformNode
 
 DROP_SECONDS = 20
 ELECTION_SECONDS = 20
@@ -61,7 +61,7 @@ class Cluster:
 
 def start(monkeypatch: pytest.MonkeyPatch, size: int = 3) -> Cluster:
     cluster = Cluster([f"node-{number + 1}" for number in range(size)])
-    monkeypatch.setattr(membership, "time", cluster)
+    monkeypatch.setattr(node_health, "time", cluster)
     return cluster
 
 
@@ -84,12 +84,12 @@ def test_no_needed_node_may_stop(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_the_sequences_find_an_observer_that_takes_an_election_for_a_lost_quorum(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    judge = membership.judge_nodes
+    judge = node_health.judge_nodes
 
     def judge_hastily(names, views, responding, *, has_lasted):
         return judge(names, views, responding, has_lasted=has_lasted or not views[0].has_leader)
 
-    monkeypatch.setattr(membership, "judge_nodes", judge_hastily)
+    monkeypatch.setattr(node_health, "judge_nodes", judge_hastily)
     with pytest.raises(AssertionError, match="a needed node may stop"):
         run_sequences(monkeypatch)
 

@@ -21,10 +21,10 @@ from deployed_cluster import (
 
 from aether_infra.cli import status
 from aether_infra.cli.main import run
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.errors import CommandError
 from aether_infra.operations.health_result import CapacityError, UnhealthyError, UnreachableError
-from aether_infra.provisioning import health as verdict
+from aether_infra.provisioning import outcome as verdict
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError
 

@@ -16,10 +16,10 @@ from deployed_cluster import (
 from hypothesis import given
 from hypothesis import strategies as st
 
-from aether_infra.cli.target import Target
-from aether_infra.operations import lock
+from aether_infra.cli.target_options import Target
+from aether_infra.operations import restart_lock
 from aether_infra.operations.connection import open_access
-from aether_infra.operations.lock import LockedError, LockRecord, Progress, hold_lock
+from aether_infra.operations.restart_lock import LockedError, LockRecord, Progress, hold_lock
 from aether_infra.remote.executables import AccessError
 
 LOCKS = ["aws", "azure-vm", "droplets", "gcp-vm", "kubernetes", "oracle-vm"]
@@ -65,8 +65,8 @@ def test_the_lock_is_renewed_during_a_long_wait(
 ) -> None:
     deployed.create("gcp-vm")
     renewed = threading.Event()
-    monkeypatch.setattr(lock, "RENEW_SECONDS", 0.01)
-    monkeypatch.setattr(lock.OperationLock, "renew", lambda _: renewed.set())
+    monkeypatch.setattr(restart_lock, "RENEW_SECONDS", 0.01)
+    monkeypatch.setattr(restart_lock.OperationLock, "renew", lambda _: renewed.set())
     with open_access(Target().find()) as access, hold_lock(access):
         assert renewed.wait(300)
 
@@ -98,7 +98,7 @@ class Store:
 
     def sleep(self, seconds: int) -> None:
         self.now += seconds
-        if self.is_alive and seconds and self.now % lock.RENEW_SECONDS == 0:
+        if self.is_alive and seconds and self.now % restart_lock.RENEW_SECONDS == 0:
             self.record = str(LockRecord(self.now + self.skew, "other", "ci@runner"))
 
     def read(self) -> tuple[str, str]:
@@ -113,7 +113,7 @@ def test_a_wrong_clock_neither_takes_a_live_lock_nor_keeps_a_dead_one(
     skew: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     store = Store(skew, is_alive=True)
-    monkeypatch.setattr(lock, "time", store)
+    monkeypatch.setattr(restart_lock, "time", store)
     with pytest.raises(LockedError, match="ci@runner"), hold_lock(Mock(lock=store), force=True):
         pass
     store.is_alive = False
@@ -128,10 +128,10 @@ def test_a_lock_that_is_lost_during_a_long_step_is_reported(
     store = Store(0, is_alive=False)
     store.record = ""
     messages: Queue[str] = Queue()
-    monkeypatch.setattr(lock, "report", messages.put)
-    monkeypatch.setattr(lock, "RENEW_SECONDS", 0.01)
-    monkeypatch.setattr(lock, "EXPIRY_SECONDS", 0.05)
-    monkeypatch.setattr(lock.OperationLock, "renew", Mock(side_effect=error))
+    monkeypatch.setattr(restart_lock, "report", messages.put)
+    monkeypatch.setattr(restart_lock, "RENEW_SECONDS", 0.01)
+    monkeypatch.setattr(restart_lock, "EXPIRY_SECONDS", 0.05)
+    monkeypatch.setattr(restart_lock.OperationLock, "renew", Mock(side_effect=error))
     with hold_lock(Mock(lock=store)):
         assert "has lost its lock" in messages.get(timeout=300)
 

@@ -11,10 +11,10 @@ from unittest.mock import Mock
 import pytest
 
 from aether_infra.errors import CommandError
-from aether_infra.operations import lock
-from aether_infra.operations.lock import LockedError, LockRecord, OperationLock, Progress, hold_lock
+from aether_infra.operations import restart_lock
+from aether_infra.operations.restart_lock import LockedError, LockRecord, OperationLock, Progress, hold_lock
 from aether_infra.remote.executables import AccessError, ExecutableError
-from aether_infra.remote.lock import LockStore
+from aether_infra.remote.lock_store import LockStore
 
 UNREACHABLE = ExecutableError("aws failed", "connection timed out")
 
@@ -81,8 +81,8 @@ def platform(monkeypatch: pytest.MonkeyPatch) -> Platform:
     threads = SimpleNamespace(
         RLock=threading.RLock, Thread=found.create_thread, Event=lambda: Mock(wait=found.wait)
     )
-    monkeypatch.setattr(lock, "time", found)
-    monkeypatch.setattr(lock, "threading", threads)
+    monkeypatch.setattr(restart_lock, "time", found)
+    monkeypatch.setattr(restart_lock, "threading", threads)
     return found
 
 
@@ -103,7 +103,7 @@ def test_a_command_whose_write_comes_second_does_not_start_even_with_force(platf
 
 
 def test_a_recent_lock_is_respected_without_a_renewal(platform):
-    platform.give_to_rival(age=lock.EXPIRY_SECONDS - 10)
+    platform.give_to_rival(age=restart_lock.EXPIRY_SECONDS - 10)
     with pytest.raises(LockedError, match="expires in 10 s"), platform.hold():
         pass
 
@@ -111,7 +111,7 @@ def test_a_recent_lock_is_respected_without_a_renewal(platform):
 def test_an_old_lock_is_respected_if_its_owner_renews_it(platform):
     platform.give_to_rival(age=3600)
     platform.during_sleep = lambda: platform.give_to_rival(age=3600)
-    with pytest.raises(LockedError, match=f"expires in {lock.WATCH_SECONDS} s"), platform.hold():
+    with pytest.raises(LockedError, match=f"expires in {restart_lock.WATCH_SECONDS} s"), platform.hold():
         pass
 
 
@@ -134,7 +134,7 @@ def test_only_force_continues_if_the_lock_cannot_be_written(platform, capsys, ha
     with platform.hold(force=True) as held:
         assert held.progress == Progress()
         held.record(Progress("all"))
-    assert capsys.readouterr().err.endswith(f"{lock.UNLOCKED_WARNING}: {UNREACHABLE}\n")
+    assert capsys.readouterr().err.endswith(f"{restart_lock.UNLOCKED_WARNING}: {UNREACHABLE}\n")
 
 
 @pytest.mark.parametrize(
@@ -149,7 +149,7 @@ def test_a_command_that_has_lost_its_lock_stops_and_writes_nothing(platform, cap
         with pytest.raises(LockedError, match=message):
             held.record(Progress("all"))
     assert platform.record == record
-    assert capsys.readouterr().err.count(lock.LOST_WARNING) == 1
+    assert capsys.readouterr().err.count(restart_lock.LOST_WARNING) == 1
 
 
 def test_the_lock_outlasts_a_long_step(platform):
@@ -160,14 +160,14 @@ def test_the_lock_outlasts_a_long_step(platform):
 
 
 @pytest.mark.parametrize(
-    ("seconds", "is_lost"), [(lock.EXPIRY_SECONDS - 1, False), (lock.EXPIRY_SECONDS, True)]
+    ("seconds", "is_lost"), [(restart_lock.EXPIRY_SECONDS - 1, False), (restart_lock.EXPIRY_SECONDS, True)]
 )
 def test_failed_renewals_are_reported_once_the_lock_has_expired(platform, capsys, seconds, is_lost):
     with platform.hold():
         platform.write_error = UNREACHABLE
         platform.run_long_step(seconds)
     output = capsys.readouterr().err
-    assert (lock.LOST_WARNING in output) == is_lost
+    assert (restart_lock.LOST_WARNING in output) == is_lost
     assert "the lock was not freed" in output
 
 

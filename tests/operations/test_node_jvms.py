@@ -15,9 +15,9 @@ from aether_infra.cluster.jvm_report import JvmReport, Repairs, format_repaired
 from aether_infra.operations.causes import Finding
 from aether_infra.operations.health_result import ClusterHealth
 from aether_infra.operations.missing_repairs import NO_REPORT, OUTDATED
-from aether_infra.provisioning.health import wait_until_healthy
+from aether_infra.provisioning.outcome import wait_until_healthy
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 APPLIED = "[service=applied][web=applied carriers=ok][repairs=applied heap=1536]"
 FAILED = "[service=failed][web=failed carriers=ok][repairs=failed heap=512]"
@@ -133,7 +133,7 @@ def test_deploy_does_not_warn_of_nodes_that_have_yet_to_report(
 ) -> None:
     warnings = [Finding(NO_REPORT, ["node-3"]), Finding(OUTDATED, ["node-1"])]
     health = ClusterHealth([], "", [], warnings=warnings)
-    monkeypatch.setattr("aether_infra.provisioning.health._check", lambda _: health)
+    monkeypatch.setattr("aether_infra.provisioning.outcome._check", lambda _: health)
     wait_until_healthy(Mock())
     printed = capsys.readouterr().err
     assert f"node-1: {OUTDATED.summary}" in printed

@@ -17,18 +17,18 @@ from attrs import evolve
 
 from aether_infra.cli import key, restart
 from aether_infra.cli.main import run
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.cluster.api_keys import API_KEY, API_KEYS, CLIENT_KEY, generated_values, parse_api_keys
 from aether_infra.cluster.dialects import ALPHA, RC3, RC4
 from aether_infra.cluster.releases import DEFAULT_RELEASE, RELEASES
 from aether_infra.errors import CommandError
-from aether_infra.operations import keys, membership, rollout
-from aether_infra.operations.lock import EXPIRY_SECONDS, LockRecord, Progress
+from aether_infra.operations import key_rotation, node_health, rolling_restart
+from aether_infra.operations.restart_lock import EXPIRY_SECONDS, LockRecord, Progress
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import AccessError, ExecutableError
+from aether_infra.remote.inventory import PlatformNode
 from aether_infra.remote.management_api import ApiError, ManagementApi
-from aether_infra.remote.nodes import PlatformNode
 
 CORE = ["node-1", "node-2", "node-3"]
 
@@ -145,7 +145,7 @@ class Model:
         yield ManagementApi("http://model", value, self.dialect)
 
     def read_views(self, api: ManagementApi, _: object) -> list[Any]:
-        view = membership.read_membership(api)
+        view = node_health.read_membership(api)
         return [evolve(view, observer=name) for name in view.connected_core]
 
     def fetch(self, path: str) -> Any:
@@ -168,10 +168,10 @@ def model(monkeypatch: pytest.MonkeyPatch) -> Model:
     monkeypatch.setattr(ManagementApi, "fetch", found.fetch)
     for module in (key, restart):
         monkeypatch.setattr(module, "open_access", lambda _: nullcontext(found.access()))
-    for module in (keys, membership):
+    for module in (key_rotation, node_health):
         monkeypatch.setattr(module, "open_api", found.open_api)
-    monkeypatch.setattr(membership, "read_views", found.read_views)
-    monkeypatch.setattr(rollout, "QUORUM_SECONDS", 0)
+    monkeypatch.setattr(node_health, "read_views", found.read_views)
+    monkeypatch.setattr(rolling_restart, "QUORUM_SECONDS", 0)
     monkeypatch.setattr("aether_infra.remote.polling.POLL_SECONDS", 0)
     monkeypatch.delenv("AETHER_API_KEY", raising=False)
     return found
@@ -306,7 +306,7 @@ def test_a_resumed_restart_repeats_a_node_that_is_down_again(model: Model) -> No
     assert (model.restarts, model.lock) == (["node-2", "node-1", "worker-1"], "")
 
 
-@pytest.mark.parametrize(("age", "options"), [(2 * rollout.RESUME_SECONDS, []), (0, ["--force"])])
+@pytest.mark.parametrize(("age", "options"), [(2 * rolling_restart.RESUME_SECONDS, []), (0, ["--force"])])
 def test_an_old_or_forced_restart_starts_over(age: int, options: list[str], model: Model) -> None:
     then = int(time.time()) - age
     model.lock = str(LockRecord(then, progress=Progress("all", then, frozenset("123"), "worker-1")))
@@ -328,7 +328,7 @@ def test_a_second_command_is_rejected_at_every_step_of_the_first(
 
 
 def test_the_lock_of_a_dead_command_expires(model: Model, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("aether_infra.operations.lock.WATCH_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.operations.restart_lock.WATCH_SECONDS", 0)
     model.lock = str(LockRecord(int(time.time()) - EXPIRY_SECONDS - 1, "dead", "ci@runner"))
     assert run(["restart", "node-2"]) == 0
 
@@ -369,20 +369,20 @@ def test_retiring_revokes_the_key_that_aether_prints_into_its_log(monkeypatch: p
         return node.handle("GET", RC4.routes.status, current_aether.BOOTSTRAP_KEY, b"")[0]
 
     with current_aether.serve(node) as url:
-        for module in (keys, membership):
+        for module in (key_rotation, node_health):
             monkeypatch.setattr(
                 module, "open_api", lambda _, key: nullcontext(ManagementApi.connect(url, key))
             )
         # Without a backup, a full restart empties Aether's store, and the leader derives the same key again.
         monkeypatch.setattr(model, "restart_together", lambda _: node.state.pop("revoked", None))
         with monkeypatch.context() as leaderless:
-            leaderless.setattr(keys, "BOOTSTRAP_SECONDS", 0)
+            leaderless.setattr(key_rotation, "BOOTSTRAP_SECONDS", 0)
             leaderless.setattr(current_aether.Api, "_list_keys", lambda *_: [])
             with pytest.raises(CommandError, match=r"was not revoked\. Repeat this command"):
-                keys.retire_keys(model.access())
+                key_rotation.retire_keys(model.access())
         assert status() == 200
         for _ in range(2):
-            keys.retire_keys(model.access())
+            key_rotation.retire_keys(model.access())
             assert status() == 403
     node.state.pop("revoked")
     assert status() == 200
@@ -457,7 +457,7 @@ def test_the_remedies_lead_from_one_node_to_a_confirmed_full_restart(
 def test_the_remedy_for_a_missing_route_restarts_without_it(
     model: Model, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(membership, "open_api", Mock(side_effect=AccessError("no tunnel")))
+    monkeypatch.setattr(node_health, "open_api", Mock(side_effect=AccessError("no tunnel")))
     assert run(["restart", "--all"]) == 1
     assert follow_remedy(capsys) == 0
     assert sorted(model.restarts) == [*CORE, "worker-1"]
@@ -481,7 +481,7 @@ def test_each_standalone_worker_serves_before_the_next_restarts(command: str, st
 def test_neither_a_vanished_worker_nor_another_that_fails_blocks_a_restart(
     standalone: Model, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(rollout, "JOIN_SECONDS", 0)
+    monkeypatch.setattr(rolling_restart, "JOIN_SECONDS", 0)
     monkeypatch.setattr(standalone, "restart", lambda node: standalone.running.pop(node.name))
     standalone.down = {"worker-2"}
     assert run(["restart", "worker-1"]) == 0

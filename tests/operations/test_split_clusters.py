@@ -15,10 +15,10 @@ from attrs import define, field
 
 from aether_infra.cli import restart, status
 from aether_infra.cli.main import run
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.cluster.releases import DEFAULT_RELEASE
 from aether_infra.remote.deployment import DeployedCluster
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.remote.inventory import PlatformNode
 from aether_infra.remote.routing import Routing
 
 CORE = [f"node-{number}" for number in range(1, 6)]
@@ -102,7 +102,7 @@ def platform(monkeypatch: pytest.MonkeyPatch) -> Iterator[Platform]:
     )
     monkeypatch.setenv("AETHER_API_KEY", "key")
     monkeypatch.setattr(Target, "find", lambda _: cluster)
-    monkeypatch.setattr("aether_infra.operations.rollout.QUORUM_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.operations.rolling_restart.QUORUM_SECONDS", 0)
     for module in (restart, status):
         monkeypatch.setattr(module, "open_access", lambda *_, **__: nullcontext(access))
     with ExitStack() as running:
@@ -197,7 +197,7 @@ def test_a_cluster_that_stays_without_a_leader_is_reported_with_a_remedy(
         node.leader = "none"
     assert (run(["restart", "node-2"]), platform.restarts) == (1, [])
     capsys.readouterr()
-    monkeypatch.setattr("aether_infra.operations.membership.ELECTION_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.operations.node_health.ELECTION_SECONDS", 0)
     assert run(["status"]) == 1
     follow_remedy(capsys.readouterr().err)
 
@@ -205,7 +205,7 @@ def test_a_cluster_that_stays_without_a_leader_is_reported_with_a_remedy(
 def test_while_the_first_node_is_away_only_that_one_restarts(
     platform: Platform, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("aether_infra.operations.membership.ELECTION_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.operations.node_health.ELECTION_SECONDS", 0)
     platform.connected.remove("node-1")
     for command in (["status"], ["restart", "node-2"]):
         assert run(command) == 1

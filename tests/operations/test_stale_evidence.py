@@ -14,13 +14,13 @@ from attrs import evolve, frozen
 from deployed_cluster import Deployment, Servers
 
 from aether_infra.cli.main import run
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.operations import health
-from aether_infra.provisioning import health as verdict
+from aether_infra.provisioning import outcome as verdict
 from aether_infra.remote import tunnels
 from aether_infra.remote.executables import AccessError, Executable, Tunnel
-from aether_infra.remote.membership import read_membership
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.remote.inventory import PlatformNode
+from aether_infra.remote.member_list import read_membership
 
 Capture = pytest.CaptureFixture[str]
 

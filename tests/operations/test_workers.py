@@ -11,14 +11,14 @@ import pytest
 from deployed_cluster import CASES, LABELS, READY, TASKS, Deployment, Servers, task
 
 from aether_infra.cli.main import run
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.cluster.worker_report import WORKER_KEY, WorkerReport
 from aether_infra.operations import worker_health
 from aether_infra.operations.worker_health import KEEP_WORKERS
-from aether_infra.operations.workers import WorkerReports
-from aether_infra.provisioning import health as verdict
+from aether_infra.operations.worker_list import WorkerReports
+from aether_infra.provisioning import outcome as verdict
+from aether_infra.remote.inventory import PlatformNode
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.remote.nodes import PlatformNode
 
 Capture = pytest.CaptureFixture[str]
 SERVING = "10.0.0.7 serving 2;g:shop:2;;"

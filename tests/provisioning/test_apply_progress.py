@@ -10,9 +10,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from aether_infra.provisioning.apply_progress import ApplyProgress
-from aether_infra.provisioning.events import Event, parse_event
 from aether_infra.provisioning.node_watch import NodeWatch
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.provisioning.terraform_events import Event, parse_event
+from aether_infra.remote.inventory import PlatformNode
 from aether_infra.review.plan import Change, Plan, ResourceChange
 
 RESOURCES = {

@@ -13,8 +13,8 @@ from deployed_cluster import Deployment
 from aether_infra.clouds import load_config
 from aether_infra.cluster.membership import Membership
 from aether_infra.errors import BlockedError
-from aether_infra.provisioning import degraded, deploy
-from aether_infra.provisioning.deploy import check_reviews
+from aether_infra.provisioning import degraded, deploy_stacks
+from aether_infra.provisioning.deploy_stacks import check_reviews
 from aether_infra.review.changes import Review
 from aether_infra.review.plan import Change, Plan, ResourceChange
 
@@ -138,7 +138,7 @@ def test_the_survivors_of_a_dead_leader_are_not_taken_for_down(
     stages = [("node-3", core), ("node-3", core[:2]), ("", core[:2]), ("node-1", core[:2])]
     views = [[Membership(name, leader, core, listed, 3) for name in core[:2]] for leader, listed in stages]
     monkeypatch.setattr(degraded, "read_views", Mock(side_effect=views))
-    monkeypatch.setattr("aether_infra.operations.membership.ELECTION_SECONDS", 60)
+    monkeypatch.setattr("aether_infra.operations.node_health.ELECTION_SECONDS", 60)
     assert review(restart()) == "node-3 is down, and the update would stop node-1"
 
 
@@ -149,7 +149,7 @@ def test_a_node_that_fails_during_the_prompt_blocks_the_apply(
     [section] = load_config("aether.toml").sections.values()
     stack = Mock(deployed=Mock(resources=[]))
     target = Mock(section=section, stacks=[stack])
-    deployment = deploy.Deployment(
+    deployment = deploy_stacks.Deployment(
         target=target, show=Mock(), confirm=lambda _: observe(monkeypatch, 3, [1, 2])
     )
     with pytest.raises(BlockedError):

@@ -15,10 +15,10 @@ from synthesis import synthesized_stacks
 
 from aether_infra.clouds import CLOUDS
 from aether_infra.errors import CommandError
-from aether_infra.provisioning.protection import disable_protection, unprotected_block
-from aether_infra.provisioning.stack import TerraformStack
+from aether_infra.provisioning.terraform_runner import TerraformStack
+from aether_infra.provisioning.unprotect import disable_protection, unprotected_block
 from aether_infra.review.plan import Change, Plan, ResourceChange
-from aether_infra.review.stack import META_ARGUMENTS, Stack
+from aether_infra.review.synthesized_stack import META_ARGUMENTS, Stack
 from configs import ROOT
 
 SWITCHES = {

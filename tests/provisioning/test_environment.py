@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from aether_infra.clouds import load_config_text
 from aether_infra.errors import UsageError
 from aether_infra.provisioning.environment import check_environment, data_directory, read_options
-from aether_infra.provisioning.state import fetch_state
+from aether_infra.provisioning.state_reader import fetch_state
 
 LOCAL = '[cloud.aws]\nregion = "us-west-2"'
 S3 = f'{LOCAL}\n[cloud.state]\nbackend = "s3"\nbucket = "states"'
@@ -93,7 +93,7 @@ def test_terraform_reads_the_state_if_an_override_file_names_a_backend(
     name: str, text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, is_used: bool
 ) -> None:
     (tmp_path / name).write_text(text, "utf-8")
-    monkeypatch.setattr("aether_infra.provisioning.state.run_terraform", lambda *_: '{"serial": 1}')
+    monkeypatch.setattr("aether_infra.provisioning.state_reader.run_terraform", lambda *_: '{"serial": 1}')
     assert bool(fetch_state(tmp_path, {"backend": {"local": {"path": "shop.tfstate"}}})) == is_used
 
 

@@ -19,7 +19,7 @@ from pipeline_policies import find_denied
 
 from aether_infra.cli.main import run
 from aether_infra.errors import CommandError
-from aether_infra.provisioning.stack import TerraformStack
+from aether_infra.provisioning.terraform_runner import TerraformStack
 
 ACCOUNT = "123456789012"
 VPC = {"id": "vpc-1", "arn": f"arn:aws:ec2:us-west-2:{ACCOUNT}:vpc/vpc-1"}
@@ -82,7 +82,7 @@ def destroy(deployed: Deployment, monkeypatch: pytest.MonkeyPatch) -> Destroy:
     terraform_cli.install(deployed.bin)
     terraform_cli.write_state(STATE, {"aws_vpc.own": VPC})
     monkeypatch.setenv("FAKE_TERRAFORM_DATA", json.dumps({"aws_caller_identity": [{"account_id": ACCOUNT}]}))
-    monkeypatch.setattr("aether_infra.provisioning.destroy.synthesize", write_stack)
+    monkeypatch.setattr("aether_infra.provisioning.destroy_stacks.synthesize", write_stack)
 
     def run_with(answers: dict[str, Any], *options: str) -> int:
         cloud_cli.install(deployed.bin, ANSWERS | answers)

@@ -11,10 +11,10 @@ import pytest
 from python_executable import write_python_executable
 
 from aether_infra.errors import CommandError
-from aether_infra.provisioning.stack import REVERT_FIRST, TerraformStack
-from aether_infra.provisioning.state import read_state_file
 from aether_infra.provisioning.state_copy import StateCopy, keep_copy
+from aether_infra.provisioning.state_reader import read_state_file
 from aether_infra.provisioning.terraform import stream_terraform
+from aether_infra.provisioning.terraform_runner import REVERT_FIRST, TerraformStack
 from aether_infra.review.plan import Change, Plan, ResourceChange
 
 OLD, NEW = '{"serial": 1}', '{"serial": 2}'

@@ -10,7 +10,7 @@ from deployed_cluster import Deployment
 
 from aether_infra.cli.main import run
 from aether_infra.clouds import load_config
-from aether_infra.provisioning.project import find_parent_config, find_project
+from aether_infra.provisioning.project_directory import find_parent_config, find_project
 
 STATE = "terraform.shop-aws.tfstate"
 CONFIG = 'cluster.name = "shop"\n[cloud.aws]\nregion = "us-west-2"'

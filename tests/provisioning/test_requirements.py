@@ -11,14 +11,14 @@ import pytest
 from attrs import define, evolve, field
 from printed_requirements import read_additions
 
-from aether_infra.aws.remote.requirements import find_unmet
+from aether_infra.aws.remote.requirement_checks import find_unmet
 from aether_infra.cli.deploy import command
 from aether_infra.clouds import load_config_text
-from aether_infra.cluster.requirements import DEPLOYER, FIRST, RECORD, Requirement
+from aether_infra.cluster.requirement_format import DEPLOYER, FIRST, RECORD, Requirement
 from aether_infra.errors import BlockedError
-from aether_infra.provisioning.deploy import Deployment
+from aether_infra.provisioning.deploy_stacks import Deployment
+from aether_infra.remote.cli_output import parse
 from aether_infra.remote.executables import AccessError
-from aether_infra.remote.responses import parse
 from aether_infra.review.plan import Plan, parse_plan
 
 ROLE = "arn:aws:iam::123456789012:role/teams/start"

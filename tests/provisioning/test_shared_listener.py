@@ -13,9 +13,9 @@ from aether_infra.aws.remote.preflight import AwsPreflight
 from aether_infra.cli.deploy import command
 from aether_infra.clouds import load_config_text
 from aether_infra.errors import BlockedError
-from aether_infra.provisioning.deploy import Deployment
+from aether_infra.provisioning.deploy_stacks import Deployment
+from aether_infra.remote.cli_output import parse
 from aether_infra.remote.executables import AccessError
-from aether_infra.remote.responses import parse
 from aether_infra.review.plan import Plan, parse_plan
 
 SHOP = "shop.acme.dev"

@@ -14,15 +14,15 @@ import pytest
 from deployed_cluster import DROPLET, SERVICE, Deployment
 
 from aether_infra.cli.main import run
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.clouds import load_config
 from aether_infra.errors import CommandError, KeyEdit
 from aether_infra.kubernetes.remote.pods import ManagerPods
 from aether_infra.operations.connection import open_access
 from aether_infra.output.directory import stack_directory
-from aether_infra.provisioning.destroy import destroy
-from aether_infra.provisioning.stack import TerraformStack
+from aether_infra.provisioning.destroy_stacks import destroy
 from aether_infra.provisioning.target import VerifiedStack, VerifiedTarget, open_target
+from aether_infra.provisioning.terraform_runner import TerraformStack
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError
 from aether_infra.review.plan import Change, Plan, ResourceChange
@@ -192,7 +192,7 @@ def test_destroy_stops_the_manager_only_if_the_state_has_the_core_nodes(
     monkeypatch.setattr(TerraformStack, "read_state", lambda _: {})
     monkeypatch.setattr(VerifiedStack, "find_resources", lambda _: [])
     monkeypatch.setattr(ManagerPods, "terminate_all", terminate_workers := Mock())
-    monkeypatch.setattr("aether_infra.provisioning.destroy._delete_data", Mock())
+    monkeypatch.setattr("aether_infra.provisioning.destroy_stacks._delete_data", Mock())
     with cloud.open() as target:
         destroy(target, force=False)
     assert terminate_workers.called == owns_nodes
@@ -213,7 +213,7 @@ def test_destroy_keeps_the_workloads_state_if_that_of_its_infrastructure_is_lost
         destroy(target, force=True)
     forget.assert_not_called()
 
-    monkeypatch.setattr("aether_infra.provisioning.archive.synthesize", lambda *_: cloud.names)
+    monkeypatch.setattr("aether_infra.provisioning.state_archive.synthesize", lambda *_: cloud.names)
     [[command]] = (each.steps for each in refusal.value.remedies)
     assert run([*str(command).split()[1:], "--confirm", "shop"]) == 0
     assert len(list(Path().glob("terraform.shop-digitalocean-workload.tfstate.*.archived"))) == 1

@@ -7,7 +7,7 @@ from unittest.mock import MagicMock, Mock
 
 import pytest
 
-from aether_infra.provisioning.deploy import Deployment
+from aether_infra.provisioning.deploy_stacks import Deployment
 from aether_infra.review.plan import Change, Plan, ResourceChange
 
 VALIDATION = {"name": "_a.shop.example.com", "records": ["_b.acm-validations.aws."]}

@@ -13,9 +13,9 @@ from deployed_cluster import ARN, AWS_SECRETS, CASES, KEYS, LABELS, NODES, READY
 
 from aether_infra.cli.main import run
 from aether_infra.cli.options import load_preflight
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.clouds import load_config, load_config_text
-from aether_infra.kubernetes.names import STORED_SECRET
+from aether_infra.kubernetes.shared_names import STORED_SECRET
 from aether_infra.operations.connection import open_access
 
 EXAMPLES = Path(__file__).parents[2] / "apps/examples"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from deployed_cluster import ARN, Deployment
 
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.operations.connection import open_access
 
 

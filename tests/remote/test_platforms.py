@@ -22,13 +22,13 @@ from deployed_cluster import (
 from stack_json import resources
 
 from aether_infra.cli.main import run
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.kubernetes.remote.access import create_access
 from aether_infra.kubernetes.remote.volumes import DESTROYED, PROVISIONED_BY
 from aether_infra.operations.connection import open_access
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.remote.inventory import PlatformNode
 
 EXAMPLES = Path(__file__).parents[2] / "apps/examples"
 INSTANCE_ID = "ocid1.instance.oc1.eu-frankfurt-1.a"

@@ -10,8 +10,8 @@ from attrs import field, frozen
 from hypothesis import given
 from hypothesis import strategies as st
 
+from aether_infra.remote.cli_output import parse
 from aether_infra.remote.executables import AccessError
-from aether_infra.remote.responses import parse
 
 
 @frozen

@@ -11,9 +11,9 @@ from deployed_cluster import LABELS, NODES, READY, TASKS, Deployment, task
 from prerequisites import require_linux
 
 from aether_infra.cli.main import run
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.operations.connection import open_access
-from aether_infra.operations.rollout import RollingRestart
+from aether_infra.operations.rolling_restart import RollingRestart
 from aether_infra.remote.restarts import DONE
 
 

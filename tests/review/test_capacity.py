@@ -8,7 +8,7 @@ import pytest
 from edits import Example
 
 from aether_infra.config.summary import SUMMARY_OUTPUT, WORKER_SCRIPTS
-from aether_infra.review.capacity import find_capacity_drops
+from aether_infra.review.capacity_changes import find_capacity_drops
 from aether_infra.review.changes import review_change
 from aether_infra.review.plan import Change, Outputs, Plan, ResourceChange
 from aether_infra.review.report import describe_review

@@ -12,7 +12,7 @@ from edits import Example
 from aether_infra.clouds import load_config_text
 from aether_infra.config.summary import SUMMARY_OUTPUT, summarize_nodes
 from aether_infra.review.changes import review_change
-from aether_infra.review.exposure import find_wider_lists
+from aether_infra.review.exposure_changes import find_wider_lists
 from aether_infra.review.plan import UNKNOWN, Outputs, Plan
 from aether_infra.review.report import describe_review
 

@@ -8,7 +8,7 @@ import pytest
 
 from aether_infra.cluster.markers import PROTECTED_SINCE, RESTARTED_AT, RETIRING, SLOTS
 from aether_infra.review.plan import Change, Plan, ResourceChange
-from aether_infra.review.quorum import HOW_TO_SHRINK, find_retired_nodes, review_core_nodes
+from aether_infra.review.quorum_changes import HOW_TO_SHRINK, find_retired_nodes, review_core_nodes
 
 KEEP = ("no-op",)
 CREATE = ("create",)

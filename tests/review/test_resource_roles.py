@@ -15,8 +15,8 @@ from aether_infra.cluster.markers import ROLES_OUTPUT
 from aether_infra.cluster.resource_types import core_node_types, find_role
 from aether_infra.review.losses import review_plan
 from aether_infra.review.plan import parse_plan
-from aether_infra.review.stack import Stack
 from aether_infra.review.stored_roles import infer_role
+from aether_infra.review.synthesized_stack import Stack
 
 JOURNAL = "aws_efs_file_system.manager_journal_83872379"
 

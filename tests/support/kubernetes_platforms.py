@@ -26,7 +26,7 @@ from update_sequences import Config
 
 from aether_infra.cluster.quorum import DOWN, UP, blocking_nodes
 from aether_infra.kubernetes import AetherWorkload, KubernetesProvider
-from aether_infra.kubernetes.names import REVISION_ANNOTATION, SERVING_LABEL
+from aether_infra.kubernetes.shared_names import REVISION_ANNOTATION, SERVING_LABEL
 from aether_infra.provisioning.state_copy import keep_copy
 from kubernetes import client
 

@@ -12,7 +12,7 @@ from typing import Any
 import iam
 from stack_order import REFERENCE
 
-from aether_infra.review.stack import Stack, list_arguments
+from aether_infra.review.synthesized_stack import Stack, list_arguments
 
 NAMES = (
     "name",

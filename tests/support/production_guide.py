@@ -14,7 +14,7 @@ from doc_pages import ROOT, blocks
 from local_database import HOST, create_certificate
 
 from aether_infra import AetherCluster, aws
-from aether_infra.aws.database import read_root_certificates
+from aether_infra.aws.database_settings import read_root_certificates
 from aether_infra.cluster.releases import DEFAULT_IMAGE
 
 PAGE = ROOT / "docs/how-to/production.md"

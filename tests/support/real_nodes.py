@@ -20,9 +20,9 @@ from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.ports import Ports
 from aether_infra.cluster.tags import Role
 from aether_infra.cluster.worker_report import HEALTH_PATH
-from aether_infra.manager.cloud import CloudError, DnsRecord, Node, NodeSpec
+from aether_infra.manager.cloud_interface import CloudError, DnsRecord, Node, NodeSpec
 from aether_infra.remote.management_api import ApiError, ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 OPERATOR_KEY = "operator-0123456789"
 START_SECONDS = 300

@@ -29,7 +29,7 @@ from state_server import States, serve_states
 
 from aether_infra.cli.main import run
 from aether_infra.cluster.releases import DEFAULT_IMAGE
-from aether_infra.kubernetes.names import core_pod_names
+from aether_infra.kubernetes.shared_names import core_pod_names
 from aether_infra.provisioning import refusals
 from aether_infra.remote.tunnels import NodesDownError, Tunnels
 from kubernetes import client
@@ -238,7 +238,7 @@ def open_operator(directory: Path) -> Iterator[Operator]:
         patched.setenv("TF_CLI_ARGS_init", f"-plugin-dir={mirror}")
         patched.setenv("PATH", f"{os.environ.get('KUBERNETES_BIN', '')}{os.pathsep}{os.environ['PATH']}")
         patched.setattr("aether_infra.remote.polling.POLL_SECONDS", 0.5)
-        patched.setattr("aether_infra.provisioning.health.PAUSE_SECONDS", 1)
+        patched.setattr("aether_infra.provisioning.outcome.PAUSE_SECONDS", 1)
         operator.aether = running.enter_context(_serve_aether(patched))
         for name in REFUSALS:
             patched.setattr(refusals, name, _spy(name, operator.refused))

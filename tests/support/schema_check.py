@@ -17,7 +17,7 @@ from typing import Any
 
 from attrs import Factory, define
 
-from aether_infra.bindgen.schema import REGISTRIES, merge_json
+from aether_infra.bindgen.provider_schema import REGISTRIES, merge_json
 
 Document = Mapping[str, Any]
 

@@ -12,8 +12,8 @@ from aether_infra.applications.desired import SharedState
 from aether_infra.applications.repository import checksum
 from aether_infra.operations.health_result import ClusterHealth
 from aether_infra.operations.worker_health import check_workers
-from aether_infra.remote.membership import read_membership
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.remote.inventory import PlatformNode
+from aether_infra.remote.member_list import read_membership
 
 TRAFFIC, TURNS = "every worker with traffic runs the applications", "at most one worker is away"
 

@@ -14,7 +14,7 @@ import pytest
 from vm_scripts import run_script
 
 from aether_infra.cluster.machine import CONFIG_DIRECTORY, Machine, cloud_config_document
-from aether_infra.cluster.sizes import SYSTEM_MEMORY_MIB, heap_for_memory
+from aether_infra.cluster.memory import SYSTEM_MEMORY_MIB, heap_for_memory
 from aether_infra.cluster.update_machine import replace_files
 
 NEEDS_EXT4 = pytest.mark.skipif(not shutil.which("mkfs.ext4"), reason="e2fsprogs is not installed")

@@ -15,7 +15,7 @@ from aether_infra.cluster.dialects import Bug
 from aether_infra.cluster.membership import Membership
 from aether_infra.errors import CommandError
 from aether_infra.remote.management_api import ApiError, ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 REPEAT_SECONDS: Final = 3
 """The time after which a request without a response or an effect is repeated."""

@@ -20,7 +20,7 @@ from aether_infra.cluster.protocol import REPLACING, Key
 from aether_infra.errors import CommandError
 from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 REWRITE_SECONDS: Final = 5
 """How long to wait before writing the record again. A node can miss a write, or apply an earlier one again."""

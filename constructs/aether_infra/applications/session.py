@@ -15,7 +15,7 @@ from aether_infra.cluster.saturation import SATURATED_PERCENT
 from aether_infra.errors import CommandError
 from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ApiError
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 POLL_SECONDS: Final = 0.1
 SLOW_SECONDS: Final = 60

@@ -11,7 +11,7 @@ from aether_infra.cluster.jvm_report import Repairs
 from aether_infra.errors import CommandError
 from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 OFF_PROBLEM: Final = (
     "the repairs are off, so role checks can be skipped, transactions can hang, "

@@ -9,7 +9,7 @@ from aether_infra.applications.desired import SharedState
 from aether_infra.errors import AetherInfraError
 from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 POLL_SECONDS: Final = 0.2
 READ_SECONDS: Final = 10

@@ -5,7 +5,6 @@ from typing import TYPE_CHECKING
 from aether_infra.toolkit.lazy_imports import import_on_use, read_exports
 
 if TYPE_CHECKING:
-    from aether_infra.aws.constructs.access import NodeAccess as NodeAccess
     from aether_infra.aws.constructs.cluster import AwsCluster as AwsCluster
     from aether_infra.aws.constructs.database import Database as Database
     from aether_infra.aws.constructs.dns import Domain as Domain
@@ -27,9 +26,12 @@ if TYPE_CHECKING:
     from aether_infra.aws.constructs.monitoring import Alarms as Alarms
     from aether_infra.aws.constructs.monitoring import Metric as Metric
     from aether_infra.aws.constructs.network import Network as Network
+    from aether_infra.aws.constructs.node_access import NodeAccess as NodeAccess
     from aether_infra.aws.constructs.registry import ExistingRegistry as ExistingRegistry
     from aether_infra.aws.constructs.registry import Registry as Registry
-    from aether_infra.aws.constructs.requirements import describe_requirements as describe_requirements
+    from aether_infra.aws.constructs.requirement_documents import (
+        describe_requirements as describe_requirements,
+    )
     from aether_infra.aws.constructs.security_group import ExistingSecurityGroup as ExistingSecurityGroup
     from aether_infra.aws.constructs.security_group import SecurityGroup as SecurityGroup
     from aether_infra.config.cloud import ScalingConfig as ScalingConfig

@@ -12,7 +12,7 @@ from botocore import exceptions as botocore_errors  # type: ignore[import-untype
 from botocore.config import Config  # type: ignore[import-untyped]
 
 from aether_infra.cluster import tags
-from aether_infra.manager.cloud import (
+from aether_infra.manager.cloud_interface import (
     CloudError,
     DnsRecord,
     Node,
@@ -21,7 +21,7 @@ from aether_infra.manager.cloud import (
     NodeState,
     read_settings,
 )
-from aether_infra.manager.provider import BaseProvider, ProviderSettings, api_error, require_dns_zone
+from aether_infra.manager.node_provider import BaseProvider, ProviderSettings, api_error, require_dns_zone
 
 
 @frozen(kw_only=True)

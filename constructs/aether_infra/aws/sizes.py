@@ -8,7 +8,7 @@ from typing import Final, Self
 
 from attrs import evolve, frozen
 
-from aether_infra.cluster.sizes import heap_for_memory, least_memory_for_heap, memory_for_heap
+from aether_infra.cluster.memory import heap_for_memory, least_memory_for_heap, memory_for_heap
 from aether_infra.cluster.tokens import is_unknown_number
 
 FARGATE_SIZES: Final[Mapping[int, range | tuple[int, ...]]] = {

@@ -8,7 +8,7 @@ from typing import Any, ClassVar, Final, Literal, Self, TypeAlias
 
 from attrs import evolve, frozen
 
-from aether_infra.aws.database import (
+from aether_infra.aws.database_settings import (
     VARIABLES,
     DatabaseConfig,
     complete_datasource,
@@ -50,8 +50,8 @@ from aether_infra.aws.sizes import (
     instance_vcpus,
     is_arm,
 )
+from aether_infra.cluster.memory import memory_for_heap
 from aether_infra.cluster.networks import ANYWHERE, NOBODY, is_private
-from aether_infra.cluster.sizes import memory_for_heap
 from aether_infra.config.checks import choice, list_of, network, number, number_or_list, string, table_of
 from aether_infra.config.cloud import KUBERNETES_VERSION, container_image
 from aether_infra.config.cluster_facts import Exposure, Listener

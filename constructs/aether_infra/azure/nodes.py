@@ -22,8 +22,15 @@ from azure.mgmt.compute import ComputeManagementClient
 from azure.mgmt.dns import DnsManagementClient
 from azure.mgmt.network import NetworkManagementClient
 
-from aether_infra.manager.cloud import DnsRecord, Node, NodeProvider, NodeSpec, NodeState, read_settings
-from aether_infra.manager.provider import (
+from aether_infra.manager.cloud_interface import (
+    DnsRecord,
+    Node,
+    NodeProvider,
+    NodeSpec,
+    NodeState,
+    read_settings,
+)
+from aether_infra.manager.node_provider import (
     BaseProvider,
     ProviderSettings,
     api_error,

@@ -8,8 +8,8 @@ from argparse import ArgumentParser, Namespace, RawDescriptionHelpFormatter
 from collections.abc import Sequence
 from pathlib import Path
 
-from aether_infra.bindgen.package import differences, generate, write
-from aether_infra.bindgen.schema import Provider, SchemaError, read, select_entities
+from aether_infra.bindgen.provider_package import differences, generate, write
+from aether_infra.bindgen.provider_schema import Provider, SchemaError, read, select_entities
 
 DESCRIPTION = """\
 Generate typed CDKTF classes for a Terraform provider from its schema.

@@ -9,8 +9,8 @@ from functools import cached_property
 
 from attrs import Factory, define
 
-from aether_infra.bindgen.names import RESERVED, camel_case, python_names, unique
-from aether_infra.bindgen.schema import Collection, Entity, Field, Structure, Type
+from aether_infra.bindgen.provider_schema import Collection, Entity, Field, Structure, Type
+from aether_infra.bindgen.python_names import RESERVED, camel_case, python_names, unique
 
 WIDTH = 110
 """The preferred maximum line length."""

@@ -30,9 +30,9 @@ from aether_infra.cli.app import (
     stop_first_option,
     timeout_option,
 )
-from aether_infra.cli.connection import Connection, connect, url_option
+from aether_infra.cli.connection_options import Connection, connect, url_option
 from aether_infra.cli.options import yes_option
-from aether_infra.cli.target import Target, target_options
+from aether_infra.cli.target_options import Target, target_options
 from aether_infra.cli.terminal import echo, print_table
 from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import AetherInfraError, CommandError, UsageError

@@ -26,14 +26,14 @@ from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.section import CloudSection
 from aether_infra.messages.progress import printable, report
 from aether_infra.output.directory import lock_directory, output_directory
-from aether_infra.provisioning.deploy import Deployment
+from aether_infra.provisioning.deploy_stacks import Deployment
 from aether_infra.provisioning.deployed import read_cluster
 from aether_infra.provisioning.environment import check_environment
-from aether_infra.provisioning.health import check_routing, wait_until_healthy
-from aether_infra.provisioning.stack import TerraformStack
+from aether_infra.provisioning.outcome import check_routing, wait_until_healthy
 from aether_infra.provisioning.target import open_target
 from aether_infra.provisioning.terraform import check_states_saved
-from aether_infra.remote.selection import section_options
+from aether_infra.provisioning.terraform_runner import TerraformStack
+from aether_infra.remote.cluster_options import section_options
 from aether_infra.review.changes import Review
 from aether_infra.synth import synthesize
 

@@ -11,8 +11,8 @@ from aether_infra.cli.terminal import echo
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.section import CloudSection
 from aether_infra.messages.progress import printable
-from aether_infra.provisioning.archive import forget_cluster
-from aether_infra.provisioning.destroy import Remains, destroy, open_unprotected
+from aether_infra.provisioning.destroy_stacks import Remains, destroy, open_unprotected
+from aether_infra.provisioning.state_archive import forget_cluster
 from aether_infra.remote.preflight import Resource, StoredDatabase
 
 

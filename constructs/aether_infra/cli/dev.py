@@ -21,19 +21,19 @@ from aether_infra.cli.dev_output import print_access, print_release
 from aether_infra.cli.options import FILE
 from aether_infra.cli.terminal import echo
 from aether_infra.cluster.releases import DEFAULT_VERSION
-from aether_infra.dev import databases, keys, variables
+from aether_infra.dev import databases, local_variables, node_keys
 from aether_infra.dev.advice import LOCAL_URL
 from aether_infra.dev.applications import check_separate, group_paths
-from aether_infra.dev.builds import Build, Builds
+from aether_infra.dev.build_watcher import Build, Builds
 from aether_infra.dev.deployer import Deployer
 from aether_infra.dev.downloads import find_jdbc_driver, find_node_jar
 from aether_infra.dev.jdk import find_java
 from aether_infra.dev.launch import Launch, list_ignored_variables
-from aether_infra.dev.node import check_ports, choose_ports, run_node
-from aether_infra.dev.settings import LocalSettings, read_settings
+from aether_infra.dev.local_node import check_ports, choose_ports, run_node
+from aether_infra.dev.local_settings import LocalSettings, read_settings
 from aether_infra.errors import ConfigError, UsageError
 from aether_infra.messages.progress import report
-from aether_infra.provisioning.project import find_parent_config
+from aether_infra.provisioning.project_directory import find_parent_config
 from aether_infra.remote.executables import handle_signals
 from aether_infra.synth import DEFAULT_CONFIG, FleetError, find_configs
 
@@ -68,14 +68,14 @@ READY: Final = "Ready"
 )
 @click.option(
     "-e",
-    variables.OPTION,
+    local_variables.OPTION,
     "assignments",
     metavar="NAME[=VALUE]",
     multiple=True,
     help="Set a variable for the applications. Default value: that in your environment. Repeatable.",
 )
 @click.option(
-    variables.FILE_OPTION,
+    local_variables.FILE_OPTION,
     "variable_files",
     type=FILE,
     metavar="FILE",
@@ -84,19 +84,19 @@ READY: Final = "Ready"
 )
 @click.option("--debug-port", type=PORT, help="Let a Java debugger attach to this port on loopback.")
 @click.option(
-    keys.CLIENT_OPTION,
+    node_keys.CLIENT_OPTION,
     metavar="KEY",
-    envvar=keys.CLIENT_VARIABLE,
-    help=f"API key for the applications. Default: ${keys.CLIENT_VARIABLE}, or else a random one.",
+    envvar=node_keys.CLIENT_VARIABLE,
+    help=f"API key for the applications. Default: ${node_keys.CLIENT_VARIABLE}, or else a random one.",
 )
 @click.option(
-    keys.ADMIN_OPTION,
+    node_keys.ADMIN_OPTION,
     metavar="KEY",
-    envvar=keys.ADMIN_VARIABLE,
-    help=f"Key for the management API. Default: ${keys.ADMIN_VARIABLE}, or else a random one.",
+    envvar=node_keys.ADMIN_VARIABLE,
+    help=f"Key for the management API. Default: ${node_keys.ADMIN_VARIABLE}, or else a random one.",
 )
 @click.option(
-    keys.ROLE_OPTION,
+    node_keys.ROLE_OPTION,
     "roles",
     metavar="NAME[=KEY]",
     multiple=True,
@@ -188,12 +188,12 @@ def _read_first_builds(applications: Sequence[Builds], errors: list[ConfigError]
 
 def _prepare_launch(options: _NodeOptions, errors: list[ConfigError]) -> Launch:
     """Check all input before anything is downloaded. Raises a FleetError that also lists the earlier `errors`."""
-    given, variable_errors = variables.read_variables(options.variable_files, options.assignments)
+    given, variable_errors = local_variables.read_variables(options.variable_files, options.assignments)
     errors += variable_errors
     with _collect(errors):
         database_table = databases.parse_databases(options.database_urls)
     with _collect(errors):
-        local_keys = keys.LocalKeys.choose(options.admin_key, options.client_key, options.roles)
+        local_keys = node_keys.LocalKeys.choose(options.admin_key, options.client_key, options.roles)
     port = options.port
     with _collect(errors):
         settings = _load_settings(options.config, given)
@@ -223,7 +223,7 @@ def _note_differences(options: _NodeOptions, settings: LocalSettings, given: Col
     if ignored := list_ignored_variables():
         report(f"note: the node does not inherit your environment variables, such as {', '.join(ignored)}")
     if missing := sorted(
-        name for name in settings.cluster_variables if variables.can_set(name) and name not in given
+        name for name in settings.cluster_variables if local_variables.can_set(name) and name not in given
     ):
         report(f"note: the node lacks the cluster's variables {', '.join(missing)}. Use --env or --env-file")
     if settings.has_database and not options.database_urls:

@@ -11,7 +11,7 @@ from aether_infra.applications.release import ReleaseResult
 from aether_infra.cli.app import fill_parameters
 from aether_infra.cli.terminal import echo
 from aether_infra.dev.launch import Launch
-from aether_infra.dev.node import LocalNode
+from aether_infra.dev.local_node import LocalNode
 from aether_infra.messages.progress import report
 from aether_infra.remote.tunnels import LOOPBACK
 

@@ -20,12 +20,12 @@ from aether_infra.config.problems import join_words
 from aether_infra.config.section import CloudSection
 from aether_infra.config.state import BACKENDS, StateConfig
 from aether_infra.errors import AetherInfraError
-from aether_infra.kubernetes.remote.api import KUBECTL
+from aether_infra.kubernetes.remote.api_server import KUBECTL
 from aether_infra.provisioning.terraform import terraform
 from aether_infra.remote.executables import AccessError, Executable
 from aether_infra.remote.preflight import CheckResult, Credentials, Preflight, recommend, require
 from aether_infra.synth import FleetError, render_stacks
-from aether_infra.toolkit.fast_cdktf import node
+from aether_infra.toolkit.fast_cdktf import nodejs
 from aether_infra.toolkit.selection import find_extra
 
 MIN_TERRAFORM: Final = (1, 11)
@@ -93,8 +93,8 @@ def check_terraform() -> CheckResult:
 
 def check_node() -> CheckResult:
     """Check the version of Node.js, which runs CDKTF."""
-    version = read_version(Executable(node.find_node()))
-    fix = f"20.15 or later is needed. {node.advise_on_node()}"
+    version = read_version(Executable(nodejs.find_node()))
+    fix = f"20.15 or later is needed. {nodejs.advise_on_node()}"
     return require(f"Node.js {version}".strip(), _major_minor(version) >= MIN_NODE, fix)
 
 

@@ -29,7 +29,7 @@ from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.checks import Check, network
 from aether_infra.config.cloud import CloudConfig
 from aether_infra.config.keys import REQUIRED, Key, docs_of, keys_of, set_value, tables_of
-from aether_infra.config.node import ClusterConfig, NodeConfig
+from aether_infra.config.node_tables import ClusterConfig, NodeConfig
 from aether_infra.config.problems import split_path
 from aether_infra.config.section import CloudSection
 from aether_infra.config.starter import staging_settings, starter_file, trial_settings

@@ -22,7 +22,7 @@ from aether_infra.cli.bundled import ROOT
 from aether_infra.errors import CommandError, UsageError
 from aether_infra.messages.progress import report
 from aether_infra.remote.executables import Executable
-from aether_infra.toolkit.fast_cdktf.node import advise_on_node, find_node, find_npm
+from aether_infra.toolkit.fast_cdktf.nodejs import advise_on_node, find_node, find_npm
 
 NPM_FILES: Final = ("package.json", "package-lock.json")
 NPM_OPTIONS: Final = (

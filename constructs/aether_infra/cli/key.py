@@ -7,15 +7,15 @@ from typing import Any
 
 import click
 
-from aether_infra.cli.connection import connect, url_option
+from aether_infra.cli.connection_options import connect, url_option
 from aether_infra.cli.options import yes_option
 from aether_infra.cli.restart import confirm_downtime
-from aether_infra.cli.target import Target, target_arguments
+from aether_infra.cli.target_options import Target, target_arguments
 from aether_infra.cluster.api_keys import Permission
 from aether_infra.cluster.protocol import ADMIT_SECONDS
 from aether_infra.operations.admission import admit_nodes
 from aether_infra.operations.connection import open_access, read_key
-from aether_infra.operations.keys import require_generated_keys, retire_keys, rotate_keys
+from aether_infra.operations.key_rotation import require_generated_keys, retire_keys, rotate_keys
 
 
 class KeyGroup(click.Group):

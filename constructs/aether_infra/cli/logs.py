@@ -10,11 +10,11 @@ from typing import Final
 
 import click
 
-from aether_infra.cli.target import Target, target_options
+from aether_infra.cli.target_options import Target, target_options
 from aether_infra.messages.progress import printable, report
 from aether_infra.operations.connection import find_node, open_access
-from aether_infra.operations.logs import COLOR, EventSource, Level, LevelFilter, LogReader, Source
-from aether_infra.remote.logs import LogEntry
+from aether_infra.operations.merged_logs import COLOR, EventSource, Level, LevelFilter, LogReader, Source
+from aether_infra.remote.node_logs import LogEntry
 
 POLL_SECONDS = 3.0
 UNITS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86400}

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.errors import CommandError
 from aether_infra.operations.connection import open_access
-from aether_infra.operations.manager import connect_manager, open_manager
+from aether_infra.operations.manager_client import connect_manager, open_manager
 from aether_infra.remote.deployment import MANAGER_PORT
 from aether_infra.remote.management_api import ApiError, ManagementApi, key_from_environment
 from aether_infra.remote.tunnels import LOOPBACK

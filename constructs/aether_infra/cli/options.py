@@ -19,7 +19,7 @@ from aether_infra.config.section import CloudSection
 from aether_infra.config.syntax import STANDARD_INPUT
 from aether_infra.messages.progress import report
 from aether_infra.output.directory import DEFAULT_OUTPUT, OUTPUT_VARIABLE
-from aether_infra.provisioning.project import HERE, find_parent_config, find_project
+from aether_infra.provisioning.project_directory import HERE, find_parent_config, find_project
 from aether_infra.remote.preflight import Preflight
 from aether_infra.synth import SAMPLE, find_configs, load_configs
 

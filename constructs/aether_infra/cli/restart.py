@@ -7,13 +7,13 @@ import sys
 import click
 
 from aether_infra.cli.options import yes_option
-from aether_infra.cli.target import Target, target_options
+from aether_infra.cli.target_options import Target, target_options
 from aether_infra.errors import UsageError
 from aether_infra.operations.connection import READ_ROLES, find_key, find_node, open_access
-from aether_infra.operations.lock import hold_lock
-from aether_infra.operations.membership import MembershipProbe
+from aether_infra.operations.node_health import MembershipProbe
 from aether_infra.operations.reach import check_reach
-from aether_infra.operations.rollout import RollingRestart
+from aether_infra.operations.restart_lock import hold_lock
+from aether_infra.operations.rolling_restart import RollingRestart
 from aether_infra.remote.access import ClusterAccess
 
 

@@ -87,7 +87,7 @@ def command(  # noqa: PLR0917 - click passes them by name
         raise CommandError("the runtime manager does not run on Windows: run this command under WSL")
     try:
         from aether_infra.manager import server  # noqa: PLC0415 - optional dependency
-        from aether_infra.manager.api import ApiKeys  # noqa: PLC0415 - optional dependency
+        from aether_infra.manager.http_api import ApiKeys  # noqa: PLC0415 - optional dependency
     except ModuleNotFoundError as error:
         raise MissingExtraError("runtime", error.name or "hypercorn") from error
     configure_logging(server.OneLineFormatter("%(asctime)s %(levelname)s %(message)s"))
@@ -164,13 +164,13 @@ def read_runtime_output(outputs: BinaryIO | None) -> Mapping[str, Any]:
 
 def create_manager(runtime_output: Mapping[str, Any], journal: str) -> Any:
     """Create the manager of a real cluster."""
-    from aether_infra.manager import manager  # noqa: PLC0415 - optional dependency
+    from aether_infra.manager import assembly  # noqa: PLC0415 - optional dependency
 
     found = CLOUDS[runtime_output["provider"]]
     connect = found.load_module("nodes", f"runtime-{found.name}").connect
     try:
         cloud = connect(runtime_output)
-        return manager.create_manager(runtime_output, cloud, journal, api_key=key_from_environment())
+        return assembly.create_manager(runtime_output, cloud, journal, api_key=key_from_environment())
     except ModuleNotFoundError as error:  # the cloud's nodes are pods
         raise MissingExtraError("runtime-kubernetes", error.name or "kubernetes") from error
     except (KeyError, TypeError, ValueError) as error:

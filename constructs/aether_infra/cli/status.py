@@ -11,8 +11,8 @@ from urllib.parse import urlsplit
 import click
 from attrs import evolve
 
-from aether_infra.cli.connection import connect, url_option
-from aether_infra.cli.target import Target, target_arguments
+from aether_infra.cli.connection_options import connect, url_option
+from aether_infra.cli.target_options import Target, target_arguments
 from aether_infra.cli.terminal import echo, print_table
 from aether_infra.errors import AetherInfraError, CommandError
 from aether_infra.messages.plural import count
@@ -27,7 +27,7 @@ from aether_infra.operations.platform_health import check_access
 from aether_infra.operations.restart_history import RECENT_HOURS, RecentRestarts, find_recent_restarts
 from aether_infra.provisioning.terraform import run_terraform
 from aether_infra.remote.access import ClusterAccess
-from aether_infra.remote.encryption import keeps_keys_private
+from aether_infra.remote.safe_addresses import keeps_keys_private
 
 
 @click.command("status")

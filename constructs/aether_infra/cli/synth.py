@@ -11,7 +11,7 @@ from click.core import ParameterSource
 from aether_infra.cli.options import DIRECTORY, cloud_option, config_option, load_files, output_option
 from aether_infra.clouds import CLOUDS
 from aether_infra.output.directory import DEFAULT_OUTPUT
-from aether_infra.provisioning.project import find_project
+from aether_infra.provisioning.project_directory import find_project
 from aether_infra.synth import print_warnings, synthesize
 
 

@@ -9,14 +9,14 @@ from functools import partial
 
 import click
 
-from aether_infra.cli.target import Target, target_options
+from aether_infra.cli.target_options import Target, target_options
 from aether_infra.errors import CommandError, UsageError
 from aether_infra.messages.progress import report
 from aether_infra.operations.connection import find_node, open_access
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError, free_port, is_listening
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.remote.inventory import PlatformNode
 from aether_infra.remote.tunnels import LOOPBACK, responds
 
 CHECK_SECONDS = 5.0

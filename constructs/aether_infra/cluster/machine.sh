@@ -121,7 +121,7 @@ prepare() {
     open_ports
 }
 
-heap_mib() { # the same formula as in `sizes.py`
+heap_mib() { # the same formula as in `memory.py`
     total=$(sed -n 's/^MemTotal: *\([0-9]*\) kB$/\1/p' /proc/meminfo)
     left=$((total / 1024 - SYSTEM_MEMORY_MIB))
     heap=$((left > 2048 ? left * 3 / 4 : left - 512))

@@ -9,8 +9,8 @@ from typing import Any, Literal, TypeVar, cast, overload
 from attrs import field, frozen
 
 from aether_infra.cluster.cluster import HEAP_PLACEHOLDER, AetherCluster
+from aether_infra.cluster.memory import heap_for_memory
 from aether_infra.cluster.ports import Ports
-from aether_infra.cluster.sizes import heap_for_memory
 from aether_infra.config.keys import Table, keys_of, objects_of
 from aether_infra.config.section import CloudSection
 from aether_infra.config.shared_tables import SharedTables

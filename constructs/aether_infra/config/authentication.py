@@ -20,7 +20,7 @@ from aether_infra.config.cluster_facts import (
     read_setting,
 )
 from aether_infra.config.keys import keys_of
-from aether_infra.config.node import AppHttpConfig
+from aether_infra.config.node_tables import AppHttpConfig
 from aether_infra.config.problems import join_path, suggest
 from aether_infra.config.unknown_keys import MAX_SUGGESTIONS, aether_keys
 from aether_infra.errors import Problem

@@ -1,6 +1,6 @@
 """Decides which values a report may show.
 
-`secrets.py` rejects what is certainly a secret. A report is pasted into pull requests and build logs, so it also hides
+`secret_detection.py` rejects what is certainly a secret. A report is pasted into pull requests and build logs, so it also hides
 whatever may be one.
 """
 
@@ -10,7 +10,7 @@ import re
 from collections.abc import Sequence
 from typing import Any, Final
 
-from aether_infra.config.secrets import is_secret, names_secret
+from aether_infra.config.secret_detection import is_secret, names_secret
 
 CREDENTIAL_WORD: Final = r"pass|pwd|secret|token|key|cred|auth|licen[cs]e|sign|salt"
 CREDENTIAL_NAME: Final = re.compile(rf"(?i){CREDENTIAL_WORD}|(?<![a-z])(?:pw|pin|otp|code)(?![a-z])")

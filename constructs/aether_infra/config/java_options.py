@@ -13,7 +13,7 @@ from itertools import pairwise
 from typing import Final
 
 from aether_infra.config.problems import show
-from aether_infra.config.secrets import SECRET_OPTION, is_secret
+from aether_infra.config.secret_detection import SECRET_OPTION, is_secret
 from aether_infra.errors import Problem
 
 MANAGED_OPTIONS: Final = (

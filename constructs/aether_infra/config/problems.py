@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
-from aether_infra.config.secrets import is_secret, names_secret
+from aether_infra.config.secret_detection import is_secret, names_secret
 from aether_infra.errors import Problem
 from aether_infra.messages.wording import Phrase, Text
 

@@ -12,15 +12,15 @@ from attrs import field, frozen
 
 from aether_infra.cluster.cluster import CORE_NODES, DEFAULT_MAX_NODES, IDLE_TIMEOUT_SECONDS
 from aether_infra.cluster.cpu_target import SMALL_VM_MILLICORES, WorkerCpu
+from aether_infra.cluster.memory import SYSTEM_MEMORY_MIB, memory_for_heap
 from aether_infra.cluster.networks import ANYWHERE, NOBODY, is_private
 from aether_infra.cluster.releases import DEFAULT_IMAGE
-from aether_infra.cluster.sizes import SYSTEM_MEMORY_MIB, memory_for_heap
 from aether_infra.config.checks import Check, list_of, network, number, string
 from aether_infra.config.cloud import check_zone
 from aether_infra.config.cluster_facts import ADD_CERTIFICATE, Exposure, Listener
 from aether_infra.config.keys import Key, Table, key, keys_of
 from aether_infra.config.lifecycle import Expiry
-from aether_infra.config.node import OBJECT_NAME, format_memory, parse_cpu, parse_memory
+from aether_infra.config.node_tables import OBJECT_NAME, format_memory, parse_cpu, parse_memory
 from aether_infra.config.problems import join_words, show, suggest
 from aether_infra.config.registry_login import RegistryLogin
 from aether_infra.config.shared_tables import SharedTables

@@ -10,25 +10,25 @@ from typing import Final
 from attrs import evolve
 
 from aether_infra.cluster.cluster import CORE_NODES, AetherCluster
-from aether_infra.cluster.networks import is_private
-from aether_infra.cluster.node_settings import RESERVED_SECRETS
-from aether_infra.cluster.releases import DEFAULT_RELEASE, DEFAULT_VERSION
-from aether_infra.cluster.sizes import (
+from aether_infra.cluster.memory import (
     MIN_HEAP_MIB,
     SMALL_HEAP_MIB,
     heap_for_memory,
     least_memory_for_heap,
     memory_for_heap,
 )
+from aether_infra.cluster.networks import is_private
+from aether_infra.cluster.node_settings import RESERVED_SECRETS
+from aether_infra.cluster.releases import DEFAULT_RELEASE, DEFAULT_VERSION
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.checks import VARIABLE_NAME
 from aether_infra.config.cluster_facts import ClusterFacts
 from aether_infra.config.cluster_warnings import find_warnings
 from aether_infra.config.keys import for_constructs, keys_of, rule, safeguard, warning
-from aether_infra.config.node import parse_cpu, parse_memory
+from aether_infra.config.node_tables import parse_cpu, parse_memory
 from aether_infra.config.problems import join_path, join_words, show
 from aether_infra.config.safeguards import find_unsafe_settings
-from aether_infra.config.secrets import names_secret
+from aether_infra.config.secret_detection import names_secret
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import Problem
 from aether_infra.messages.wording import Phrase, Text

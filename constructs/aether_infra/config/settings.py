@@ -10,7 +10,7 @@ from typing import Any, Final
 import tomli_w
 
 from aether_infra.config.problems import find_secrets, join_path, show, walk
-from aether_infra.config.secrets import names_secret
+from aether_infra.config.secret_detection import names_secret
 from aether_infra.errors import Problem
 
 MAX_BYTES: Final = 12 * 1024

@@ -14,7 +14,7 @@ from attrs import field, frozen
 from aether_infra.config.checks import Check, choice, string, table_of
 from aether_infra.config.keys import Table, key, rule, safeguard
 from aether_infra.config.problems import CLOSE_MATCH, find_secrets, join_path, join_words, show, suggest, walk
-from aether_infra.config.secrets import is_secret
+from aether_infra.config.secret_detection import is_secret
 from aether_infra.errors import Problem
 
 LOCATION: Final = frozenset({"address", "key", "path", "prefix", "schema_name", "workspaces"})

@@ -11,7 +11,7 @@ from typing import Final
 from attrs import frozen
 
 from aether_infra.config.problems import MAX_SHOWN_CHARACTERS, show
-from aether_infra.config.secrets import is_secret, names_secret
+from aether_infra.config.secret_detection import is_secret, names_secret
 from aether_infra.errors import Problem
 
 MAX_CORRECTED_CHARACTERS: Final = 500

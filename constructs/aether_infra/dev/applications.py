@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from aether_infra.applications.jars import base_of, read_blueprint_file
-from aether_infra.dev.builds import Build, list_files
+from aether_infra.dev.build_watcher import Build, list_files
 from aether_infra.errors import ConfigError, Problem
 
 

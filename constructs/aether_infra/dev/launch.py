@@ -18,8 +18,8 @@ from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.ports import Ports
 from aether_infra.dev.downloads import MAIN_CLASS, NODE_JAR_VARIABLE
 from aether_infra.dev.jdk import JAVA_VARIABLES
-from aether_infra.dev.keys import ADMIN_VARIABLE, CLIENT_VARIABLE, LocalKeys
-from aether_infra.dev.settings import LocalSettings
+from aether_infra.dev.local_settings import LocalSettings
+from aether_infra.dev.node_keys import ADMIN_VARIABLE, CLIENT_VARIABLE, LocalKeys
 from aether_infra.remote.tunnels import LOOPBACK
 
 NODE_ID: Final = "node-1"

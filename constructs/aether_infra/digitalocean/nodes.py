@@ -22,8 +22,15 @@ from azure.core.pipeline.policies import HeadersPolicy
 from pydo import Client
 
 from aether_infra.cluster import tags
-from aether_infra.manager.cloud import CloudError, DnsRecord, Node, NodeProvider, NodeSpec, read_settings
-from aether_infra.manager.provider import (
+from aether_infra.manager.cloud_interface import (
+    CloudError,
+    DnsRecord,
+    Node,
+    NodeProvider,
+    NodeSpec,
+    read_settings,
+)
+from aether_infra.manager.node_provider import (
     BaseProvider,
     ProviderSettings,
     api_error,

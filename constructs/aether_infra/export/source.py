@@ -9,7 +9,7 @@ from typing import Any, Self
 
 from attrs import field, frozen
 
-from aether_infra.cluster.requirements import RECORD
+from aether_infra.cluster.requirement_format import RECORD
 from aether_infra.output.directory import read_stack
 
 

@@ -17,8 +17,15 @@ from google.cloud import compute_v1 as compute
 from google.cloud import dns  # type: ignore[attr-defined]
 
 from aether_infra.cluster import tags
-from aether_infra.manager.cloud import DnsRecord, Node, NodeProvider, NodeSpec, NodeState, read_settings
-from aether_infra.manager.provider import (
+from aether_infra.manager.cloud_interface import (
+    DnsRecord,
+    Node,
+    NodeProvider,
+    NodeSpec,
+    NodeState,
+    read_settings,
+)
+from aether_infra.manager.node_provider import (
     BaseProvider,
     ProviderSettings,
     api_error,

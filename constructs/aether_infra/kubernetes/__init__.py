@@ -2,8 +2,8 @@
 
 from typing import TYPE_CHECKING
 
-from aether_infra.kubernetes.names import APPLICATION_NODE_PORT as APPLICATION_NODE_PORT
 from aether_infra.kubernetes.pools import NODE_POOL as NODE_POOL
+from aether_infra.kubernetes.shared_names import APPLICATION_NODE_PORT as APPLICATION_NODE_PORT
 from aether_infra.toolkit.lazy_imports import import_on_use, read_exports
 
 if TYPE_CHECKING:

@@ -12,11 +12,11 @@ from aether_infra.cluster.node_settings import USER_ID
 from aether_infra.config.checks import Check, list_of, number, string, table_of
 from aether_infra.config.home import expand_home
 from aether_infra.config.keys import defaults_of, for_constructs, key, rule, warning
-from aether_infra.config.node import NAMESPACE, OBJECT_NAME
+from aether_infra.config.node_tables import NAMESPACE, OBJECT_NAME
 from aether_infra.config.problems import join_path, show
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import Problem
-from aether_infra.kubernetes.names import LABEL_KEY, LABEL_NAME, LABEL_VALUE, RESERVED_LABELS
+from aether_infra.kubernetes.shared_names import LABEL_KEY, LABEL_NAME, LABEL_VALUE, RESERVED_LABELS
 from aether_infra.messages.wording import Phrase, Text
 
 _EXISTS: Final = "the Kubernetes cluster already exists, so this table configures only the workload"

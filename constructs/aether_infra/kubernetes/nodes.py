@@ -19,9 +19,16 @@ import urllib3
 from attrs import frozen
 
 from aether_infra.cluster import tags
-from aether_infra.kubernetes.names import SERVING_LABEL, SETTINGS_ANNOTATION, WORKER_DEPLOYMENT
-from aether_infra.manager.cloud import CloudError, DnsRecord, Node, NodeSpec, NodeState, read_settings
-from aether_infra.manager.provider import api_error
+from aether_infra.kubernetes.shared_names import SERVING_LABEL, SETTINGS_ANNOTATION, WORKER_DEPLOYMENT
+from aether_infra.manager.cloud_interface import (
+    CloudError,
+    DnsRecord,
+    Node,
+    NodeSpec,
+    NodeState,
+    read_settings,
+)
+from aether_infra.manager.node_provider import api_error
 from kubernetes import client, config
 
 ZONE_LABEL: Final = "topology.kubernetes.io/zone"

@@ -20,7 +20,7 @@ from aether_infra.cluster.releases import Release
 from aether_infra.cluster.saturation import parse_utilizations
 from aether_infra.cluster.worker_report import WorkerReport
 from aether_infra.errors import AetherInfraError
-from aether_infra.manager.cloud import Node
+from aether_infra.manager.cloud_interface import Node
 from aether_infra.manager.health_port import SupervisorState
 
 REQUEST_SECONDS: Final = 5.0

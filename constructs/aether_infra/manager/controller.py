@@ -15,9 +15,9 @@ from attrs import define, evolve, field, frozen
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.saturation import describe_saturation
 from aether_infra.errors import AetherInfraError
-from aether_infra.manager.cloud import Node
+from aether_infra.manager.cloud_interface import Node
+from aether_infra.manager.cluster_load import Load, LoadMeter
 from aether_infra.manager.journal import Journal, Operation, Scale
-from aether_infra.manager.load import Load, LoadMeter
 from aether_infra.manager.observer import Observation, Observer, call_cloud
 from aether_infra.manager.operations import CONTROLLER, Operations, clamp_workers, find_desired_state
 from aether_infra.messages.plural import count

@@ -22,11 +22,11 @@ from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.saturation import PROBE_KEY
 from aether_infra.cluster.tags import Role
 from aether_infra.cluster.worker_report import HEALTH_PATH
-from aether_infra.manager.cloud import CloudError, DnsRecord, Node, NodeSpec, NodeState
+from aether_infra.manager.assembly import RuntimeManager, create_manager
+from aether_infra.manager.cloud_interface import CloudError, DnsRecord, Node, NodeSpec, NodeState
 from aether_infra.manager.controller import Scaling
-from aether_infra.manager.manager import RuntimeManager, create_manager
+from aether_infra.manager.node_provider import create_in_any_zone
 from aether_infra.manager.operations import Timeouts
-from aether_infra.manager.provider import create_in_any_zone
 
 ZONES: Final = ("zone-a", "zone-b", "zone-c")
 LISTED_SECONDS: Final = (17, 40)

@@ -13,7 +13,7 @@ import httpx
 from attrs import frozen
 
 from aether_infra.cluster.worker_report import HEALTH_PATH, WorkerReport
-from aether_infra.manager.cloud import Node
+from aether_infra.manager.cloud_interface import Node
 
 REQUEST_SECONDS: Final = 5.0
 """Deadline for a complete response."""

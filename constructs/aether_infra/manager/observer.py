@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 from attrs import define, field, frozen
 
 from aether_infra.manager.aether import AetherClient, Health
-from aether_infra.manager.cloud import CloudError, Node, NodeProvider
+from aether_infra.manager.cloud_interface import CloudError, Node, NodeProvider
 from aether_infra.manager.health_port import HealthPortClient
 
 T = TypeVar("T")

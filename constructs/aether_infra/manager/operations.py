@@ -22,7 +22,7 @@ from aether_infra.cluster.evidence import judge_nodes
 from aether_infra.cluster.quorum import UNKNOWN, blocking_nodes
 from aether_infra.errors import AetherInfraError
 from aether_infra.manager.aether import ACTIVE_STATES, AetherClient, AetherError
-from aether_infra.manager.cloud import CloudError, DnsRecord, Node, NodeProvider, NodeSpec
+from aether_infra.manager.cloud_interface import CloudError, DnsRecord, Node, NodeProvider, NodeSpec
 from aether_infra.manager.journal import (
     DESIRED_STATES,
     DesiredState,
@@ -32,8 +32,8 @@ from aether_infra.manager.journal import (
     Operation,
     Scale,
 )
+from aether_infra.manager.node_provider import describe_permanent_loss
 from aether_infra.manager.observer import Observation, Observer, call_cloud
-from aether_infra.manager.provider import describe_permanent_loss
 from aether_infra.messages.plural import count
 
 log = logging.getLogger(__name__)

@@ -19,8 +19,8 @@ from fastapi.responses import JSONResponse
 from hypercorn.asyncio import serve
 from hypercorn.config import Config
 
-from aether_infra.manager.api import ApiKeys, HttpError, create_app
-from aether_infra.manager.manager import RuntimeManager
+from aether_infra.manager.assembly import RuntimeManager
+from aether_infra.manager.http_api import ApiKeys, HttpError, create_app
 
 HEADER_TIMEOUT_SECONDS: Final = 5
 BODY_TIMEOUT_SECONDS: Final = 10.0

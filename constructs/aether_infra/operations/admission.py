@@ -14,7 +14,7 @@ from aether_infra.errors import CommandError
 from aether_infra.operations.causes import OPEN_PORT
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 from aether_infra.remote.polling import wait_until
 
 CONFIRM_SECONDS: Final = 180

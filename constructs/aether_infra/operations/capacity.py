@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from aether_infra.messages.plural import count
 from aether_infra.messages.progress import report
 from aether_infra.operations.diagnosis import explain_nodes
-from aether_infra.operations.workers import Worker, WorkerState
+from aether_infra.operations.worker_list import Worker, WorkerState
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError

@@ -18,18 +18,18 @@ from aether_infra.cluster.api_keys import (
 )
 from aether_infra.errors import UsageError
 from aether_infra.messages.progress import report
-from aether_infra.operations.workers import WorkerReports
+from aether_infra.operations.worker_list import WorkerReports
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import DeployedCluster, WrongClusterError
-from aether_infra.remote.encryption import keeps_keys_private
 from aether_infra.remote.executables import AccessError, exit_on_termination
+from aether_infra.remote.inventory import PlatformNode
 from aether_infra.remote.management_api import (
     ApiError,
     ManagementApi,
     NoResponseError,
     key_from_environment,
 )
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.remote.safe_addresses import keeps_keys_private
 from aether_infra.remote.tunnels import LOOPBACK
 
 READ_ROLES: Final = (Permission.OPERATOR, Permission.ADMIN)

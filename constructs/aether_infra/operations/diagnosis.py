@@ -13,7 +13,7 @@ from attrs import evolve
 
 from aether_infra.applications.core_reports import REPORT_SECONDS
 from aether_infra.applications.desired import parse_words
-from aether_infra.operations.logs import (
+from aether_infra.operations.merged_logs import (
     CANNOT_START,
     JOINED,
     NOT_READY,
@@ -25,8 +25,8 @@ from aether_infra.operations.logs import (
 )
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.executables import AccessError
-from aether_infra.remote.logs import LogEntry, LogSource
-from aether_infra.remote.nodes import MISSING, PlatformNode
+from aether_infra.remote.inventory import MISSING, PlatformNode
+from aether_infra.remote.node_logs import LogEntry, LogSource
 
 LOOK_BACK: Final = timedelta(minutes=15)
 """Longer than the platforms' pauses between two starts of a container."""

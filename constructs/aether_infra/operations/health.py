@@ -37,17 +37,17 @@ from aether_infra.operations.health_result import (
     ClusterHealth,
     NodeRow,
 )
-from aether_infra.operations.membership import FIRST_NODE_AWAY, VIEW_SECONDS, read_views
 from aether_infra.operations.missing_repairs import find_missing_repairs
+from aether_infra.operations.node_health import FIRST_NODE_AWAY, VIEW_SECONDS, read_views
 from aether_infra.operations.restart_history import parse_restarts
 from aether_infra.operations.slice_failures import find_slice_failures
 from aether_infra.operations.worker_health import check_workers
-from aether_infra.operations.workers import Worker
+from aether_infra.operations.worker_list import Worker
 from aether_infra.operations.write_check import find_write_problems
 from aether_infra.remote.access import ClusterAccess
+from aether_infra.remote.inventory import NodeRestart
 from aether_infra.remote.management_api import ApiError, ManagementApi
-from aether_infra.remote.membership import read_membership
-from aether_infra.remote.nodes import NodeRestart
+from aether_infra.remote.member_list import read_membership
 
 REJOIN_REMEDY: Final = "To bring back the core nodes, with a few minutes of downtime"
 WRITE_REMEDY: Final = "If writes still fail in ten minutes, restart the nodes"

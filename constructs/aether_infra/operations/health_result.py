@@ -9,9 +9,9 @@ from attrs import evolve, frozen
 
 from aether_infra.errors import CommandError, Remedy
 from aether_infra.operations.causes import Finding, Severity
-from aether_infra.operations.workers import Worker
+from aether_infra.operations.worker_list import Worker
 from aether_infra.remote.executables import AccessError
-from aether_infra.remote.nodes import NodeRestart
+from aether_infra.remote.inventory import NodeRestart
 
 NOT_CONNECTED: Final = "not connected"
 NO_RESPONSE: Final = "no response"

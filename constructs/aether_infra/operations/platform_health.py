@@ -22,13 +22,13 @@ from aether_infra.operations.health_result import (
     UnhealthyError,
     UnreachableError,
 )
-from aether_infra.operations.membership import FIRST_NODE_AWAY
+from aether_infra.operations.node_health import FIRST_NODE_AWAY
 from aether_infra.operations.worker_health import KEEP_WORKERS
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError
+from aether_infra.remote.inventory import ROLES, PlatformNode
 from aether_infra.remote.management_api import ApiError, ManagementApi, NoResponseError
-from aether_infra.remote.nodes import ROLES, PlatformNode
 from aether_infra.remote.tunnels import NodesDownError
 
 START_REMEDY: Final = (

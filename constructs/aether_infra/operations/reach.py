@@ -9,12 +9,12 @@ from typing import Final
 
 from aether_infra.errors import AetherInfraError, CommandError, Remedy
 from aether_infra.operations.connection import NoRouteError
-from aether_infra.operations.manager import list_workers, open_manager
-from aether_infra.operations.membership import MembershipProbe
+from aether_infra.operations.manager_client import list_workers, open_manager
+from aether_infra.operations.node_health import MembershipProbe
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.executables import AccessError
+from aether_infra.remote.inventory import ROLES, PlatformNode
 from aether_infra.remote.management_api import ApiError
-from aether_infra.remote.nodes import ROLES, PlatformNode
 from aether_infra.remote.polling import wait_until
 from aether_infra.remote.tunnels import NodesDownError
 

@@ -12,7 +12,7 @@ from attrs import evolve, frozen
 from aether_infra.messages.progress import report
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.executables import AccessError
-from aether_infra.remote.nodes import NodeRestart
+from aether_infra.remote.inventory import NodeRestart
 
 RECENT_HOURS: Final = 24
 ENTRY: Final = re.compile(

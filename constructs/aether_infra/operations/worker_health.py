@@ -22,12 +22,12 @@ from aether_infra.operations.worker_lag import (
     find_unreported,
     list_unrecorded,
 )
-from aether_infra.operations.workers import Worker, WorkerReports, WorkerState
+from aether_infra.operations.worker_list import Worker, WorkerReports, WorkerState
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 REPORT_SECONDS: Final = 6
 """How long a worker takes to write a report that it had to postpone."""

@@ -8,7 +8,7 @@ from typing import Final
 from aether_infra.applications.desired import Record
 from aether_infra.applications.jars import base_of
 from aether_infra.operations.causes import Cause, Finding, Severity
-from aether_infra.operations.workers import Worker, WorkerState
+from aether_infra.operations.worker_list import Worker, WorkerState
 
 CHECK_ROUTE: Final = (
     "Read `aether-infra logs --node NAME`, and check the route to the core nodes' management port. "

@@ -12,7 +12,7 @@ from attrs import frozen
 from aether_infra.cluster.networks import is_private
 from aether_infra.config.checks import Check, choice, list_of, network, number, string
 from aether_infra.config.keys import defaults_of, for_constructs, key, keys_that_configure, rule, warning
-from aether_infra.config.node import OBJECT_NAME
+from aether_infra.config.node_tables import OBJECT_NAME
 from aether_infra.config.registry_login import RegistryLogin
 from aether_infra.config.section import Architecture, CloudSection
 from aether_infra.errors import Problem

@@ -11,8 +11,15 @@ from typing import Any, Final
 import oci
 from attrs import field, frozen
 
-from aether_infra.manager.cloud import DnsRecord, Node, NodeProvider, NodeSpec, NodeState, read_settings
-from aether_infra.manager.provider import BaseProvider, ProviderSettings, api_error, require_dns_zone
+from aether_infra.manager.cloud_interface import (
+    DnsRecord,
+    Node,
+    NodeProvider,
+    NodeSpec,
+    NodeState,
+    read_settings,
+)
+from aether_infra.manager.node_provider import BaseProvider, ProviderSettings, api_error, require_dns_zone
 
 
 @frozen(kw_only=True)

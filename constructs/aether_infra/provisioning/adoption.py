@@ -14,9 +14,9 @@ from typing import Final
 from attrs import evolve, field, frozen
 
 from aether_infra.config.section import CloudSection
-from aether_infra.kubernetes.names import HEADLESS_SERVICE, node_labels, object_labels
-from aether_infra.kubernetes.remote.api import KubernetesApi, Metadata
-from aether_infra.kubernetes.remote.identity import KubernetesIdentity
+from aether_infra.kubernetes.remote.api_server import KubernetesApi, Metadata
+from aether_infra.kubernetes.remote.namespace_identity import KubernetesIdentity
+from aether_infra.kubernetes.shared_names import HEADLESS_SERVICE, node_labels, object_labels
 from aether_infra.messages.progress import report
 from aether_infra.operations.connection import open_access
 from aether_infra.provisioning import refusals
@@ -24,9 +24,9 @@ from aether_infra.provisioning.apply_progress import CORE_NODES, describe_resour
 from aether_infra.provisioning.deployed import read_cluster
 from aether_infra.provisioning.target import VerifiedStack
 from aether_infra.remote.access import ClusterAccess
+from aether_infra.remote.cli_output import parse
 from aether_infra.remote.deployment import read_uid
 from aether_infra.remote.executables import AccessError
-from aether_infra.remote.responses import parse
 from aether_infra.review.plan import Change, Plan, ResourceChange, find_attribute
 
 OWNER_LABELS: Final = ("app.kubernetes.io/instance", "app.kubernetes.io/managed-by")

@@ -10,7 +10,7 @@ from attrs import define, field
 
 from aether_infra.cluster.resource_types import has_role
 from aether_infra.messages.progress import report
-from aether_infra.provisioning.events import Event
+from aether_infra.provisioning.terraform_events import Event
 from aether_infra.review.plan import Plan, ResourceChange, find_attribute
 
 REPEAT_SECONDS: Final = 60

@@ -13,11 +13,11 @@ from aether_infra.errors import AetherInfraError
 from aether_infra.messages.progress import report
 from aether_infra.operations.connection import READ_ROLES, find_key, open_access, open_api
 from aether_infra.operations.diagnosis import explain_nodes
-from aether_infra.operations.membership import Observation, Verdicts, describe_blockers, read_views
+from aether_infra.operations.node_health import Observation, Verdicts, describe_blockers, read_views
 from aether_infra.provisioning.deployed import read_cluster
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import DeployedCluster, WrongClusterError
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.remote.inventory import PlatformNode
 from aether_infra.remote.polling import wait_until
 from aether_infra.review.finding import Finding, destructive
 from aether_infra.review.plan import Plan, ResourceChange

@@ -15,7 +15,7 @@ from aether_infra.output.directory import check_saved, stack_directory
 from aether_infra.output.local_states import find_state, find_state_path
 from aether_infra.provisioning import refusals
 from aether_infra.provisioning.environment import data_directory
-from aether_infra.provisioning.state import (
+from aether_infra.provisioning.state_reader import (
     DamagedStateError,
     State,
     fetch_state,

@@ -16,7 +16,7 @@ from aether_infra.messages.progress import report
 from aether_infra.output.directory import LOCK_FILE, find_cluster_name, read_stack
 from aether_infra.provisioning import refusals
 from aether_infra.provisioning.environment import data_directory, is_enabled, read_options
-from aether_infra.provisioning.state import overrides_backend
+from aether_infra.provisioning.state_reader import overrides_backend
 from aether_infra.provisioning.terraform import command_line, stream_terraform, terraform
 
 BACKEND_FILES: Final = ("terraform.tfstate", "environment")

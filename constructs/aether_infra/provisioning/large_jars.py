@@ -15,7 +15,7 @@ from aether_infra.provisioning import refusals
 from aether_infra.provisioning.deployed import read_cluster
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 from aether_infra.review.plan import Plan
 
 

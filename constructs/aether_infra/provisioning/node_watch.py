@@ -15,9 +15,9 @@ from aether_infra.errors import AetherInfraError
 from aether_infra.messages.progress import report
 from aether_infra.operations.connection import open_access
 from aether_infra.operations.diagnosis import explain_nodes
-from aether_infra.operations.logs import CANNOT_START
+from aether_infra.operations.merged_logs import CANNOT_START
 from aether_infra.provisioning.deployed import read_cluster
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.remote.inventory import PlatformNode
 
 PAUSE_SECONDS: Final = 5
 """The least time between two queries, because each resource that waits asks for one."""

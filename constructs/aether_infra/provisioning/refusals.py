@@ -22,9 +22,9 @@ from aether_infra.errors import (
     list_problems,
 )
 from aether_infra.output.local_states import TwoStatesError
+from aether_infra.remote.cluster_options import section_options
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError
-from aether_infra.remote.selection import section_options
 
 ALLOW_HOST_TAKEOVER: Final = "--allow-host-takeover"
 

@@ -21,12 +21,12 @@ from aether_infra.errors import AetherInfraError
 from aether_infra.kubernetes.remote.preflight import NAMESPACE_UID, find_core_objects, find_workload
 from aether_infra.messages.progress import report
 from aether_infra.provisioning import refusals
-from aether_infra.provisioning.data_sources import read_data_sources, read_while_planning
 from aether_infra.provisioning.deployed import combine, read_states
 from aether_infra.provisioning.initialization import Initialization
-from aether_infra.provisioning.stack import TerraformStack, open_stacks
-from aether_infra.provisioning.state import find_copies
+from aether_infra.provisioning.provider_queries import read_data_sources, read_while_planning
+from aether_infra.provisioning.state_reader import find_copies
 from aether_infra.provisioning.terraform import command_line
+from aether_infra.provisioning.terraform_runner import TerraformStack, open_stacks
 from aether_infra.remote.deployment import DeployedCluster, WrongClusterError, read_uid
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.preflight import Location, Preflight, Resource

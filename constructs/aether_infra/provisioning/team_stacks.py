@@ -13,7 +13,7 @@ from aether_infra.cluster.releases import RELEASES, find_release
 from aether_infra.errors import OutputError, UsageError
 from aether_infra.output.directory import check_saved, read_stack, stack_directory
 from aether_infra.provisioning.environment import data_directory
-from aether_infra.provisioning.state import State, StateResource, naming_stack, parse_state, pull_state
+from aether_infra.provisioning.state_reader import State, StateResource, naming_stack, parse_state, pull_state
 from aether_infra.provisioning.terraform import command_line, run_terraform
 from aether_infra.remote.deployment import DeployedCluster, NotDeployedError
 

@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from typing import Final
 
 from aether_infra.cluster.resource_types import has_role
-from aether_infra.kubernetes.names import REVISION_ANNOTATION
+from aether_infra.kubernetes.shared_names import REVISION_ANNOTATION
 from aether_infra.messages.progress import report
-from aether_infra.provisioning.stack import TerraformStack
+from aether_infra.provisioning.terraform_runner import TerraformStack
 from aether_infra.review.plan import Plan, ResourceChange, find_attribute
 
 METADATA: Final = ("spec", "0", "template", "0", "metadata", "0")

@@ -9,8 +9,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from aether_infra.messages.progress import report
-from aether_infra.provisioning.stack import TerraformStack
-from aether_infra.review.dns import is_validation_record
+from aether_infra.provisioning.terraform_runner import TerraformStack
+from aether_infra.review.dns_changes import is_validation_record
 
 
 def keep_validation_records(stack: TerraformStack, resources: Mapping[str, Any]) -> bool:

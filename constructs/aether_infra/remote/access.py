@@ -6,12 +6,12 @@ from contextlib import ExitStack
 
 from attrs import define, field
 
+from aether_infra.remote.cluster_identity import Identity
 from aether_infra.remote.deployment import DeployedCluster
-from aether_infra.remote.identity import Identity
-from aether_infra.remote.keys import KeyStore
-from aether_infra.remote.lock import LockStore
-from aether_infra.remote.logs import LogSource
-from aether_infra.remote.nodes import Inventory
+from aether_infra.remote.inventory import Inventory
+from aether_infra.remote.key_store import KeyStore
+from aether_infra.remote.lock_store import LockStore
+from aether_infra.remote.node_logs import LogSource
 from aether_infra.remote.restarts import Restarter
 from aether_infra.remote.routing import Routing
 from aether_infra.remote.teardown import ManagerWorkers, Volumes

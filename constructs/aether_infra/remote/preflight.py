@@ -14,7 +14,7 @@ from typing import Any, ClassVar, Final, Generic, TypeAlias, TypeVar
 
 from attrs import frozen
 
-from aether_infra.cluster.requirements import Requirement
+from aether_infra.cluster.requirement_format import Requirement
 from aether_infra.config.home import expand_home
 from aether_infra.config.section import CloudSection
 from aether_infra.remote.deployment import DeployedCluster

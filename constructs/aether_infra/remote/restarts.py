@@ -13,7 +13,7 @@ from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.machine import CONFIG_DIRECTORY, SERVICE
 from aether_infra.cluster.scripts import render_template
 from aether_infra.remote.executables import AccessError
-from aether_infra.remote.nodes import Inventory, PlatformNode
+from aether_infra.remote.inventory import Inventory, PlatformNode
 from aether_infra.remote.polling import wait_until
 
 JOIN_SECONDS = 900

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from aether_infra.messages.progress import report
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.remote.inventory import PlatformNode
 from aether_infra.remote.polling import wait_until
 
 DELETE_SECONDS: Final = 900

@@ -16,7 +16,7 @@ from attrs import field, frozen
 from aether_infra.errors import Remedy
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import AccessError, Tunnel, free_port, limit_tunnel_start
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.remote.inventory import PlatformNode
 
 LOOPBACK: Final = "127.0.0.1"
 PROBE_SECONDS: Final = 10

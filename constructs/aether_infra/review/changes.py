@@ -15,7 +15,7 @@ from aether_infra.review.pins import find_pinned_values
 from aether_infra.review.plan import Plan
 from aether_infra.review.predict import predict_plans
 from aether_infra.review.provider_facts import has_facts
-from aether_infra.review.stack import Stack
+from aether_infra.review.synthesized_stack import Stack
 from aether_infra.stored.review import convert_stacks
 
 

@@ -9,15 +9,15 @@ from typing import Any, Final
 
 from aether_infra.cluster.markers import MANAGEMENT, MANAGER
 from aether_infra.cluster.resource_types import argument_has_role, find_role, has_role
-from aether_infra.review.capacity import find_capacity_drops
-from aether_infra.review.dns import review_dns
+from aether_infra.review.capacity_changes import find_capacity_drops
+from aether_infra.review.dns_changes import review_dns
 from aether_infra.review.downtime import find_downtime
-from aether_infra.review.exposure import find_wider_lists
+from aether_infra.review.exposure_changes import find_wider_lists
 from aether_infra.review.finding import Finding, describe_deletion, destructive, note
 from aether_infra.review.permissions import find_revoked_secrets
 from aether_infra.review.plan import PROTECTED, Plan, ResourceChange, find_attribute
-from aether_infra.review.quorum import find_retired_nodes, review_core_nodes
-from aether_infra.review.requirements import review_requirements
+from aether_infra.review.quorum_changes import find_retired_nodes, review_core_nodes
+from aether_infra.review.requirement_changes import review_requirements
 from aether_infra.review.summaries import find_dropped_workers
 
 LOSSES: Final[Mapping[str, tuple[str, str]]] = {

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from aether_infra.cluster.markers import ACCOUNT, HAS_SAFE_DEFAULTS, SAFE_DEFAULTS, STORED_PLAN_TIME
 from aether_infra.review.finding import Finding, destructive
 from aether_infra.review.plan import Plan, ResourceChange
-from aether_infra.review.stack import PinnedList, Stack
+from aether_infra.review.synthesized_stack import PinnedList, Stack
 
 
 def find_pinned_values(plan: Plan, stack: Stack) -> Iterator[Finding]:

@@ -27,7 +27,7 @@ from aether_infra.review.plan import (
 )
 from aether_infra.review.provider_facts import ArgumentChange, facts_of, find_removed
 from aether_infra.review.references import Reference, resolve
-from aether_infra.review.stack import Stack, list_arguments
+from aether_infra.review.synthesized_stack import Stack, list_arguments
 
 INDIRECT_ARGUMENT: Final = re.compile(
     r'"\$\{local\.([\w-]+)\.exists \? local\.\1\.value : local\.\1\.value}"'

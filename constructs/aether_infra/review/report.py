@@ -13,7 +13,7 @@ from attrs import frozen
 from aether_infra.cluster.resource_types import has_role
 from aether_infra.review.changes import Review
 from aether_infra.review.edit import Edit, remove_hashes
-from aether_infra.review.exposure import describe_exposure
+from aether_infra.review.exposure_changes import describe_exposure
 from aether_infra.review.finding import Finding
 from aether_infra.review.plan import UNKNOWN, ResourceChange, list_changes
 from aether_infra.review.plan_edits import find_edits

@@ -12,7 +12,7 @@ from aether_infra.cluster.tags import CLUSTER
 from aether_infra.config.checks import network as cidr_range
 from aether_infra.config.cluster_facts import Listener
 from aether_infra.terraform.addresses import Port
-from aether_infra.terraform.arguments import find_item_problems
+from aether_infra.terraform.argument_checks import find_item_problems
 from aether_infra.terraform.cluster_construct import ClusterConstruct
 from aether_infra.terraform.pinning import pin_ports
 from aether_infra.terraform.restart_guard import guard_restarts

@@ -14,7 +14,7 @@ from aether_infra.applications.bug_checks import slice_checks
 from aether_infra.applications.bug_checks.class_files import find_serialized_types, list_serialized_types
 from aether_infra.applications.bug_checks.codec_tags import compute_tag, find_collisions, read_node_types
 from aether_infra.applications.jars import read_slice
-from aether_infra.applications.packaging.limits import check_slice
+from aether_infra.applications.packaging.version_limits import check_slice
 from aether_infra.cli.bundled import DEMO
 from aether_infra.cluster.dialects import ALPHA, DIALECTS
 

@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 
 from aether_infra.cluster.tags import node_tags
-from aether_infra.kubernetes.names import SERVING_LABEL, SETTINGS_ANNOTATION
 from aether_infra.kubernetes.nodes import DELETION_COST, ZONE_LABEL, KubernetesNodes, KubernetesSettings
-from aether_infra.manager.cloud import DnsRecord
+from aether_infra.kubernetes.shared_names import SERVING_LABEL, SETTINGS_ANNOTATION
+from aether_infra.manager.cloud_interface import DnsRecord
 from fake_node_apis.server import FakeCloud, Request, address, serve
 
 KUBECONFIG = """\

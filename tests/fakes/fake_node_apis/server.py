@@ -16,7 +16,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 from attrs import define, field
 
-from aether_infra.manager.cloud import NodeProvider
+from aether_infra.manager.cloud_interface import NodeProvider
 
 Json = Any
 

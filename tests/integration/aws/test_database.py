@@ -30,7 +30,7 @@ from provider_mirror import FAST_PLUGINS
 from real_terraform import assert_unchanged, terraform, write_for_emulator
 
 from aether_infra import aws
-from aether_infra.aws.database import read_root_certificates
+from aether_infra.aws.database_settings import read_root_certificates
 from aether_infra.review.plan import parse_plan
 
 SECONDS = 1800

@@ -16,7 +16,7 @@ from real_terraform import assert_unchanged, terraform, write_for_emulator
 
 from aether_infra import AetherCluster, aws
 from aether_infra.aws.remote.cli import AwsCli
-from aether_infra.aws.remote.reachability import check_prefix_lists, check_subnets
+from aether_infra.aws.remote.route_checks import check_prefix_lists, check_subnets
 from aether_infra.clouds import load_config_text
 from aether_infra.remote.deployment import DeployedCluster
 

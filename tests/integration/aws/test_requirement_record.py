@@ -17,9 +17,9 @@ from real_terraform import assert_repeatable, assert_unchanged, terraform
 
 from aether_infra import aws
 from aether_infra.aws.constructs.identity import NO_RESOURCE
-from aether_infra.cluster.requirements import RECORD
+from aether_infra.cluster.requirement_format import RECORD
 from aether_infra.review.plan import parse_plan
-from aether_infra.review.requirements import list_additions
+from aether_infra.review.requirement_changes import list_additions
 
 pytestmark = pytest.mark.skipif(not shutil.which("terraform"), reason="needs terraform on PATH")
 WARNING = "has new requirements"

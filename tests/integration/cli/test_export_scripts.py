@@ -14,10 +14,10 @@ from real_terraform import EXAMPLES
 
 from aether_infra.cli.export import write_module
 from aether_infra.clouds import load_config
-from aether_infra.export.module import create_module
-from aether_infra.export.scripts import create_scripts
+from aether_infra.export.module_files import create_module
+from aether_infra.export.module_scripts import create_scripts
+from aether_infra.export.module_variables import Variables
 from aether_infra.export.source import SourceStack
-from aether_infra.export.variables import Variables
 from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.pinning import pin_value
 from aether_infra.terraform.protection import add_protection

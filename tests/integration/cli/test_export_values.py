@@ -13,9 +13,9 @@ from exported_module import Module
 
 from aether_infra.cli.export import write_module
 from aether_infra.export.edits import Edits
-from aether_infra.export.module import create_module
+from aether_infra.export.module_files import create_module
+from aether_infra.export.module_variables import Variable, Variables
 from aether_infra.export.source import SourceStack
-from aether_infra.export.variables import Variable, Variables
 
 EXPORTED = {"allowed_cidrs": ["0.0.0.0/0"], "max_nodes": 5, "image": "node:1", "protect": False, "tags": {}}
 RESTRICTED = 'allowed_cidrs = ["192.0.2.0/24"]'

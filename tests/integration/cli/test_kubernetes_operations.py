@@ -14,13 +14,13 @@ from kubernetes_nodes import fake_nodes
 from real_terraform import terraform
 
 from aether_infra.cli.main import run
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.cluster.api_keys import API_KEYS, KeyList
 from aether_infra.kubernetes.remote.access import create_access
-from aether_infra.kubernetes.remote.api import KubernetesApi
+from aether_infra.kubernetes.remote.api_server import KubernetesApi
 from aether_infra.kubernetes.remote.volumes import PersistentVolumes
 from aether_infra.operations.connection import open_access
-from aether_infra.operations.lock import LockedError, hold_lock
+from aether_infra.operations.restart_lock import LockedError, hold_lock
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import AccessError, ExecutableError

@@ -20,8 +20,8 @@ from aether_infra.clouds import load_config_text
 from aether_infra.cluster.markers import ROLES_OUTPUT
 from aether_infra.config.summary import SUMMARY_OUTPUT, hide
 from aether_infra.errors import BlockedError
-from aether_infra.provisioning.deploy import check_reviews
-from aether_infra.provisioning.stack import open_stacks
+from aether_infra.provisioning.deploy_stacks import check_reviews
+from aether_infra.provisioning.terraform_runner import open_stacks
 from aether_infra.review.changes import Review
 from aether_infra.review.losses import review_plan
 from aether_infra.review.plan import Plan, parse_plan, read_plan

@@ -9,11 +9,11 @@ from deployed_cluster import ARN, Deployment, task
 from servers import run_demo_manager
 
 from aether_infra.cli.main import run
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.operations.connection import open_access
-from aether_infra.operations.lock import hold_lock
-from aether_infra.operations.rollout import RollingRestart
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.operations.restart_lock import hold_lock
+from aether_infra.operations.rolling_restart import RollingRestart
+from aether_infra.remote.inventory import PlatformNode
 
 KEYS = "admin-key-of-the-test:operator:service:ADMIN"
 RENAME_CLUSTER = """

@@ -21,7 +21,7 @@ from aether_infra.applications.desired import SharedState
 from aether_infra.applications.jars import repository_path, same_content
 from aether_infra.applications.node_jvms import read_jvms
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 FILE_BYTES = 4096
 HEADER_BYTES = 76

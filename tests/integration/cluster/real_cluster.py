@@ -20,7 +20,7 @@ from aether_infra.cluster.jvm_report import JvmReport, Repairs
 from aether_infra.errors import AetherInfraError
 from aether_infra.operations.health import check_cluster
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 CLI = (Path(sys.executable).with_name("aether-infra"),)
 DETECTION_SECONDS = 45

@@ -12,7 +12,7 @@ from bundle_store import AGENT_VARIABLES, TASK_VARIABLES
 
 from aether_infra.bundle.archive import pack_bundle
 from aether_infra.cluster.node_settings import BUNDLE_PATH
-from aether_infra.kubernetes.names import BUNDLE
+from aether_infra.kubernetes.shared_names import BUNDLE
 
 SECRETS = {
     "AETHER_API_KEY": "own-key",

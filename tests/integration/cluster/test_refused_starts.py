@@ -23,7 +23,7 @@ from aether_infra.bundle.start_command import start_command
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.node_settings import BUNDLE_PATH
 from aether_infra.cluster.tags import Role
-from aether_infra.operations.logs import CANNOT_START, JOINED, SERVING
+from aether_infra.operations.merged_logs import CANNOT_START, JOINED, SERVING
 
 pytestmark = [pytest.mark.emulated, *MARKS]
 SECONDS = 90

@@ -14,7 +14,7 @@ from probe_slice import DEMO, DEMO_JAR, change_version, pad_jar
 from real_cluster import CLI, try_cli
 from standalone_cluster import StandaloneCluster
 
-from aether_infra.operations.logs import CANNOT_START
+from aether_infra.operations.merged_logs import CANNOT_START
 
 COMMIT_SECONDS = 15
 """Time for a write to reach a quorum. Aether repeats a lost one only after 30 s."""

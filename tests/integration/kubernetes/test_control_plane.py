@@ -14,7 +14,7 @@ from synthesis import synthesized_stacks
 
 from aether_infra.errors import ConfigError
 from aether_infra.kubernetes.nodes import KubernetesNodes, KubernetesSettings
-from aether_infra.manager.cloud import NodeSpec
+from aether_infra.manager.cloud_interface import NodeSpec
 from configs import ROOT
 from kubernetes import client, dynamic
 

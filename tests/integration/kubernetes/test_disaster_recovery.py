@@ -19,7 +19,7 @@ from guests.node_image import NODE_JAR
 from real_pods.cluster import PodCluster, run_pod_cluster
 from real_terraform import TIMEOUT_SECONDS, find_mirror
 
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.kubernetes.constructs.resource import VERSION
 from aether_infra.operations.connection import open_access
 from aether_infra.remote.management_api import ApiError, ManagementApi

@@ -16,10 +16,10 @@ import pytest
 from servers import TIMEOUT_SECONDS, reserve_port, wait_for
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.manager.api import ApiKeys
+from aether_infra.manager.assembly import create_manager
 from aether_infra.manager.controller import Scaling
 from aether_infra.manager.demo import API_KEY, DemoAether, DemoCloud
-from aether_infra.manager.manager import create_manager
+from aether_infra.manager.http_api import ApiKeys
 from aether_infra.manager.operations import Timeouts
 from aether_infra.manager.server import run_server
 

@@ -18,11 +18,11 @@ import pytest
 from real_nodes import OPERATOR_KEY, LoopbackTransport, RealNodes, runtime
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.manager.cloud import NodeSpec
+from aether_infra.manager.assembly import RuntimeManager, create_manager
+from aether_infra.manager.cloud_interface import NodeSpec
 from aether_infra.manager.controller import Scaling
 from aether_infra.manager.demo import API_KEY, DemoAether, DemoCloud
 from aether_infra.manager.journal import Operation
-from aether_infra.manager.manager import RuntimeManager, create_manager
 from aether_infra.manager.operations import RejectedError, Timeouts
 
 JAR = os.environ.get("AETHER_NODE_JAR", "")

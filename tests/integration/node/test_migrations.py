@@ -31,7 +31,7 @@ from aether_infra.applications.jars import Blueprint
 from aether_infra.cli.main import run
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
 ALLOW = "--allow-defects"

@@ -26,11 +26,11 @@ from protections_page import COLUMNS, promises, read_table
 from real_terraform import TIMEOUT_SECONDS
 from remedy_rig import CONFIG, STACK, Operator, open_operator
 
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.cluster.releases import DEFAULT_IMAGE
 from aether_infra.kubernetes import AetherWorkload, KubernetesProvider
 from aether_infra.operations.connection import open_access
-from aether_infra.operations.lock import hold_lock
+from aether_infra.operations.restart_lock import hold_lock
 from aether_infra.output.directory import read_stack
 
 pytestmark = pytest.mark.timeout(1800)

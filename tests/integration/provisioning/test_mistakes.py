@@ -25,10 +25,10 @@ from state_server import States, serve_states
 from twin_clusters import aws_accounts, kubernetes_clusters
 
 from aether_infra.cli.main import run
-from aether_infra.cli.target import Target
+from aether_infra.cli.target_options import Target
 from aether_infra.cluster.api_keys import API_KEYS, parse_api_keys
 from aether_infra.operations.connection import open_access
-from aether_infra.operations.lock import OperationLock
+from aether_infra.operations.restart_lock import OperationLock
 from aether_infra.provisioning.terraform import run_terraform
 from aether_infra.remote.tunnels import Tunnels
 
@@ -264,8 +264,8 @@ def world(platform: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ite
     monkeypatch.setattr("aether_infra.aws.remote.access.RECREATE_SECONDS", 0)
     monkeypatch.setattr("aether_infra.remote.polling.POLL_SECONDS", 0.5)
     # One server responds for all nodes, so the others are listed but silent.
-    monkeypatch.setattr("aether_infra.operations.membership.ELECTION_SECONDS", 0)
-    monkeypatch.setattr("aether_infra.provisioning.health.PAUSE_SECONDS", 1)
+    monkeypatch.setattr("aether_infra.operations.node_health.ELECTION_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.provisioning.outcome.PAUSE_SECONDS", 1)
     monkeypatch.setenv("TF_CLI_ARGS_apply", "-parallelism=64")
     with ExitStack() as running:
         open_places = aws_accounts if platform == "aws" else kubernetes_clusters

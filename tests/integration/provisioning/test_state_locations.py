@@ -20,7 +20,7 @@ from aether_infra import synth
 from aether_infra.clouds import load_config_text
 from aether_infra.errors import ConfigError
 from aether_infra.output.local_states import TwoStatesError
-from aether_infra.provisioning.stack import open_stacks
+from aether_infra.provisioning.terraform_runner import open_stacks
 
 CLUSTER = 'cluster.name = "shop"\n[cloud.digitalocean]\n'
 STACKS = ("digitalocean", "digitalocean-workload")

@@ -14,9 +14,9 @@ from state_server import States, serve_states
 
 from aether_infra.errors import CommandError
 from aether_infra.output.directory import stack_directory
-from aether_infra.provisioning.data_sources import read_data_sources, read_while_planning
-from aether_infra.provisioning.stack import open_stacks
-from aether_infra.provisioning.state import fetch_state, parse_state
+from aether_infra.provisioning.provider_queries import read_data_sources, read_while_planning
+from aether_infra.provisioning.state_reader import fetch_state, parse_state
+from aether_infra.provisioning.terraform_runner import open_stacks
 from aether_infra.remote.executables import AccessError
 
 LOCAL = {"backend": {"local": {"path": "../../../shop.tfstate"}}}

@@ -15,9 +15,9 @@ from service_cluster import ServiceCluster, expect
 
 from aether_infra.applications.desired import SharedState
 from aether_infra.applications.jars import BLUEPRINT, Blueprint
-from aether_infra.operations.logs import Level, LevelFilter
-from aether_infra.remote.logs import LogEntry
+from aether_infra.operations.merged_logs import Level, LevelFilter
 from aether_infra.remote.management_api import ManagementApi
+from aether_infra.remote.node_logs import LogEntry
 
 FAILOVER_SECONDS = 60
 RETURN_SECONDS = 15

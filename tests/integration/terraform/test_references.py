@@ -20,7 +20,7 @@ from cdktf import (
 from real_terraform import terraform
 
 from aether_infra.aws.constructs.secrets import read_statements
-from aether_infra.terraform.arguments import one_per_zone, require_three
+from aether_infra.terraform.argument_checks import one_per_zone, require_three
 from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.component import Component
 

@@ -20,7 +20,7 @@ from team_stacks import PROVIDERS, list_blocks
 from aether_infra import move_construct
 from aether_infra.review.plan import Outputs
 from aether_infra.review.predict import Prediction
-from aether_infra.review.stack import Stack, list_arguments
+from aether_infra.review.synthesized_stack import Stack, list_arguments
 
 pytestmark = pytest.mark.emulated
 SOURCE = "terraform_data.source"

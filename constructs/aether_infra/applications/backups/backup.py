@@ -18,7 +18,7 @@ from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import CommandError
 from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ManagementApi, NoResponseError
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 RETRY_SECONDS: Final = 2
 

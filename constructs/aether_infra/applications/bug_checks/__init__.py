@@ -11,16 +11,16 @@ pure function in a module of its own, and call it from one of these:
   Only a new release can be rejected for that. A recovery gets `warn_before_rollback` or `warn_before_restore` instead.
 """
 
-from aether_infra.applications.bug_checks.events import check_events
+from aether_infra.applications.bug_checks.event_checks import check_events
 from aether_infra.applications.bug_checks.release_checks import (
     ALLOW_DEFECTS,
     warn_before_restore,
     warn_before_rollback,
 )
 from aether_infra.applications.bug_checks.resources import check_resources
-from aether_infra.applications.bug_checks.review import ReleaseReview
 from aether_infra.applications.bug_checks.route_access import Callers
 from aether_infra.applications.bug_checks.route_listing import ListedRoute, format_routes
+from aether_infra.applications.bug_checks.running_checks import ReleaseReview
 from aether_infra.applications.bug_checks.slice_checks import check_slice, check_unseen_slice
 
 __all__ = [

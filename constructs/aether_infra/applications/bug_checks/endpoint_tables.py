@@ -18,7 +18,7 @@ from aether_infra.errors import Problem
 from aether_infra.messages.progress import report
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 HEADER: Final = re.compile(r"(?m)^[ \t]*\[[ \t]*endpoints\.([^]\n]+?)[ \t]*]")
 REMEDY: Final = "move these tables to aether.toml, deploy the cluster, and build the JAR again"

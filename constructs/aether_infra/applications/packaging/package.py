@@ -24,7 +24,7 @@ from aether_infra.applications.jars import (
     read_blueprint,
     read_slice,
 )
-from aether_infra.applications.packaging import limits
+from aether_infra.applications.packaging import version_limits
 from aether_infra.applications.packaging.resolver import Resolver
 from aether_infra.applications.packaging.stages import find_stages
 from aether_infra.applications.renaming import original_blueprint, original_jar
@@ -90,7 +90,7 @@ def build(
         CommandError: the nodes cannot load one of its slices.
     """
     resolver = Resolver(api, [name for each in (previous, old) if each for name in each.slices])
-    resolver.problems += limits.check_blueprint(api.dialect, blueprint)
+    resolver.problems += version_limits.check_blueprint(api.dialect, blueprint)
     jars = _resolve_all(resolver, api.dialect, blueprint, slices, old)
     known = [jar for jar in jars.values() if jar]
     list_used = partial(_list_resource_types, api, old) if old else None

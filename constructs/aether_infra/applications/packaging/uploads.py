@@ -17,7 +17,7 @@ from aether_infra.cluster.jvm_report import Repairs
 from aether_infra.errors import Problem
 from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.remote.membership import read_membership
+from aether_infra.remote.member_list import read_membership
 
 MIB: Final = 2**20
 LARGE_JAR_MIB: Final = 4

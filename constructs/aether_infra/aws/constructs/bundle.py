@@ -16,7 +16,7 @@ from aether_infra.aws.constructs.account import dns_suffix, partition, region
 from aether_infra.aws.constructs.buckets import block_public_access, deny_plain_http, shorten_bucket_name
 from aether_infra.aws.constructs.identity import ServiceRole, Statement, policy_document
 from aether_infra.aws.formats import BUNDLE_BUCKET
-from aether_infra.terraform.arguments import find_value_problems
+from aether_infra.terraform.argument_checks import find_value_problems
 from aether_infra.terraform.builtin import resource_address
 from aether_infra.terraform.bundle import read_bundle_base64
 

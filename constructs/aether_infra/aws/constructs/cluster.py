@@ -12,7 +12,6 @@ from cdktf import Fn, Precondition, TerraformResource, TerraformStack, Token
 from constructs import Construct
 
 from aether_infra.aws.config import AwsConfig
-from aether_infra.aws.constructs.access import NodeAccess
 from aether_infra.aws.constructs.account import account_id, region
 from aether_infra.aws.constructs.database import Database
 from aether_infra.aws.constructs.dns import Domain
@@ -30,13 +29,14 @@ from aether_infra.aws.constructs.load_balancer import LoadBalancer, find_prefix_
 from aether_infra.aws.constructs.logs import Logs
 from aether_infra.aws.constructs.monitoring import Alarms, Metric
 from aether_infra.aws.constructs.network import Network
+from aether_infra.aws.constructs.node_access import NodeAccess
 from aether_infra.aws.constructs.private_dns import PrivateDomain
 from aether_infra.aws.constructs.registry import ExistingRegistry, Registry
 from aether_infra.aws.constructs.requirement_record import record_in_team_stack
 from aether_infra.aws.constructs.secrets import NodeSecrets, find_rotating_secrets, secrets_in_aws
 from aether_infra.aws.constructs.security_group import ExistingSecurityGroup, SecurityGroup
-from aether_infra.aws.database import PASSWORD_VARIABLE
-from aether_infra.aws.database import PORT as DATABASE_PORT
+from aether_infra.aws.database_settings import PASSWORD_VARIABLE
+from aether_infra.aws.database_settings import PORT as DATABASE_PORT
 from aether_infra.aws.host_names import private_domain_name
 from aether_infra.aws.rotation import RDS_SECRET, ROTATION_HINT, USER_NAME
 from aether_infra.cluster.networks import ANYWHERE
@@ -44,8 +44,8 @@ from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.checks import network as cidr_range
 from aether_infra.config.cloud import ShutdownConfig
 from aether_infra.config.cluster_facts import Exposure
-from aether_infra.config.node import PORT
-from aether_infra.terraform.arguments import (
+from aether_infra.config.node_tables import PORT
+from aether_infra.terraform.argument_checks import (
     check_argument,
     find_item_problems,
     find_key_problems,

@@ -18,7 +18,7 @@ from aether_infra.aws.constructs.account import region
 from aether_infra.aws.constructs.existing_network import ExistingNetwork
 from aether_infra.aws.constructs.network import Network
 from aether_infra.aws.constructs.security_group import SecurityGroup, find_group_problems
-from aether_infra.aws.database import (
+from aether_infra.aws.database_settings import (
     CERTIFICATE_AUTHORITY,
     DEFAULTS,
     HOST_VARIABLE,
@@ -35,7 +35,7 @@ from aether_infra.aws.database import (
 )
 from aether_infra.aws.limits import MIN_ZONES
 from aether_infra.cluster.tokens import contains_token
-from aether_infra.terraform.arguments import find_key_problems, find_references, reject
+from aether_infra.terraform.argument_checks import find_key_problems, find_references, reject
 from aether_infra.terraform.component import Component, MetaArguments, provider_of
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.required_version import require_version

@@ -20,7 +20,7 @@ from aether_infra.aws.constructs.zone_search import (
     warn_once_of_given_zone,
 )
 from aether_infra.aws.host_names import ADDITIONAL_NAME, find_long_names, find_unlisted_names, validated_name
-from aether_infra.terraform.arguments import find_item_problems, find_references, reject
+from aether_infra.terraform.argument_checks import find_item_problems, find_references, reject
 from aether_infra.terraform.component import Component, MetaArguments, is_own_stack, use_provider_of
 from aether_infra.terraform.domain import DomainConstruct
 from aether_infra.terraform.signature import validated

@@ -8,10 +8,10 @@ from typing import Any
 from cdktf import TerraformStack
 from constructs import Construct
 
-from aether_infra.aws.constructs.access import AnyLoadBalancer
 from aether_infra.aws.constructs.existing_network import ExistingNetwork
 from aether_infra.aws.constructs.load_balancer import LoadBalancer
 from aether_infra.aws.constructs.network import AnyNetwork
+from aether_infra.aws.constructs.node_access import AnyLoadBalancer
 from aether_infra.aws.table import DEFAULTS
 from aether_infra.config.load import UNKNOWN
 from aether_infra.terraform.component import provider_of

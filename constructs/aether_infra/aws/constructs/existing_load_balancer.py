@@ -18,7 +18,7 @@ from aether_infra.aws.constructs.load_balancer import create_target_group
 from aether_infra.aws.constructs.network import Network
 from aether_infra.aws.constructs.security_group import ExistingSecurityGroup
 from aether_infra.aws.formats import LISTENER_ARN
-from aether_infra.terraform.arguments import check_argument, find_references, reject
+from aether_infra.terraform.argument_checks import check_argument, find_references, reject
 from aether_infra.terraform.builtin import read_block
 from aether_infra.terraform.component import Component, MetaArguments, warn_in_team_stack
 from aether_infra.terraform.signature import validated

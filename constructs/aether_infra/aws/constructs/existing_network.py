@@ -18,7 +18,7 @@ from constructs import Construct
 
 from aether_infra.aws.formats import IP_ADDRESS
 from aether_infra.cluster.tokens import as_reference, is_unknown
-from aether_infra.terraform.arguments import find_item_problems, one_per_zone, reject, require_three
+from aether_infra.terraform.argument_checks import find_item_problems, one_per_zone, reject, require_three
 from aether_infra.terraform.builtin import ListCheck
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.signature import validated

@@ -18,7 +18,7 @@ from aether_infra.aws.constructs.identity import Condition, Statement, policy_do
 from aether_infra.aws.constructs.ids import moved_from
 from aether_infra.aws.constructs.network import Network
 from aether_infra.aws.constructs.security_group import SecurityGroup, find_group_problems
-from aether_infra.terraform.arguments import reject
+from aether_infra.terraform.argument_checks import reject
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.signature import validated

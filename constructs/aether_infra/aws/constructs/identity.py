@@ -22,12 +22,12 @@ from constructs import Construct
 from aether_infra.aws.constructs.account import account_id, partition
 from aether_infra.aws.formats import ROLE_ARN
 from aether_infra.aws.limits import INLINE_POLICIES
-from aether_infra.aws.rules.account import MIXED_ROLES
+from aether_infra.aws.rules.account_rules import MIXED_ROLES
 from aether_infra.cluster.markers import RETAINED_POLICY
 from aether_infra.cluster.names import resource_name
 from aether_infra.cluster.tokens import TOKEN, contains_token, is_unknown
 from aether_infra.config.problems import join_words
-from aether_infra.terraform.arguments import find_references, find_value_problems, reject
+from aether_infra.terraform.argument_checks import find_references, find_value_problems, reject
 from aether_infra.terraform.component import warn_in_team_stack
 from aether_infra.terraform.stable_id import stable_id
 from aether_infra.terraform.strings import to_expression, to_token

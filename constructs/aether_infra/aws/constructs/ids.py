@@ -9,7 +9,7 @@ from cdktf import TerraformElement, TerraformIterator, TerraformResource, Token
 from constructs import Construct
 
 from aether_infra.cluster.tokens import LIST_TOKEN, TOKEN
-from aether_infra.terraform.arguments import iterate_list
+from aether_infra.terraform.argument_checks import iterate_list
 from aether_infra.terraform.builtin import Moved, resource_address
 from aether_infra.terraform.moves import original_expression
 

@@ -21,7 +21,7 @@ from aether_infra.aws.limits import MAX_RULE_PRIORITY, RULE_PATHS, RULE_VALUES
 from aether_infra.aws.routes import Route
 from aether_infra.cluster.tokens import TOKEN
 from aether_infra.config.checks import number, string
-from aether_infra.terraform.arguments import find_item_problems, find_value_problems
+from aether_infra.terraform.argument_checks import find_item_problems, find_value_problems
 
 PRIORITY: Final = number(1, MAX_RULE_PRIORITY)
 # Source: `RuleCondition` in the API reference of Elastic Load Balancing.

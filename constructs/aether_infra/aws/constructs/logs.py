@@ -10,7 +10,7 @@ from constructs import Construct
 from aether_infra.aws.config import AwsConfig
 from aether_infra.aws.constructs.identity import Condition, Statement
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
-from aether_infra.terraform.arguments import check_argument
+from aether_infra.terraform.argument_checks import check_argument
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.signature import validated
 

@@ -45,7 +45,7 @@ from aether_infra.cluster.node_settings import DATA_PATH, USER_ID
 from aether_infra.cluster.tags import CLUSTER
 from aether_infra.config.section import Architecture
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
-from aether_infra.terraform.arguments import find_references, reject
+from aether_infra.terraform.argument_checks import find_references, reject
 from aether_infra.terraform.manager_construct import ManagerArguments, ManagerConstruct
 from aether_infra.terraform.signature import validated
 from aether_infra.terraform.strings import encode_json

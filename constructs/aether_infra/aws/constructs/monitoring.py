@@ -14,11 +14,11 @@ from cdktf_cdktf_provider_aws.cloudwatch_metric_alarm import (
 )
 from constructs import Construct
 
-from aether_infra.aws.constructs.access import NodeAccess
 from aether_infra.aws.constructs.load_balancer import LoadBalancer
+from aether_infra.aws.constructs.node_access import NodeAccess
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.saturation import SATURATED_MINUTES, SATURATED_PERCENT, advise_scaling
-from aether_infra.kubernetes.names import NODE_CONTAINER
+from aether_infra.kubernetes.shared_names import NODE_CONTAINER
 from aether_infra.terraform.component import Component, MetaArguments, provider_of
 from aether_infra.terraform.optional_dependencies import depend_unless_cyclic
 from aether_infra.terraform.signature import validated

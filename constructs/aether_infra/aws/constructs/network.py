@@ -40,7 +40,7 @@ from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.checks import number
 from aether_infra.config.keys import check_of
-from aether_infra.terraform.arguments import check_argument, find_references, one_per_zone, reject
+from aether_infra.terraform.argument_checks import check_argument, find_references, one_per_zone, reject
 from aether_infra.terraform.builtin import resource_address
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.moves import original_node

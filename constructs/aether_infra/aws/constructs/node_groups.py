@@ -12,9 +12,9 @@ from cdktf_cdktf_provider_aws.eks_cluster import EksCluster
 from cdktf_cdktf_provider_aws.eks_node_group import EksNodeGroup, EksNodeGroupTaint
 from constructs import Construct
 
-from aether_infra.aws.constructs.access import NodeAccess
 from aether_infra.aws.constructs.launch_template import add_launch_template
 from aether_infra.aws.constructs.network import AnyNetwork
+from aether_infra.aws.constructs.node_access import NodeAccess
 from aether_infra.aws.sizes import is_arm
 from aether_infra.aws.table import NodeOs
 from aether_infra.cluster.markers import PINNED_LIST

@@ -16,7 +16,7 @@ from aether_infra.aws.constructs.identity import Statement
 from aether_infra.aws.constructs.ids import construct_id
 from aether_infra.aws.formats import REPOSITORY_ARN
 from aether_infra.cluster.tokens import contains_token
-from aether_infra.terraform.arguments import check_argument, to_operand
+from aether_infra.terraform.argument_checks import check_argument, to_operand
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.signature import validated

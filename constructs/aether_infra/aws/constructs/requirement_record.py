@@ -12,9 +12,9 @@ from typing import Any, Final
 from cdktf import TerraformStack
 from constructs import Construct
 
-from aether_infra.aws.constructs.requirements import list_requirements
+from aether_infra.aws.constructs.requirement_documents import list_requirements
 from aether_infra.cluster.markers import PLAN_TIME, STORED_PLAN_TIME
-from aether_infra.cluster.requirements import FIRST, RECORD, REQUIREMENT
+from aether_infra.cluster.requirement_format import FIRST, RECORD, REQUIREMENT
 from aether_infra.terraform.builtin import ListCheck
 from aether_infra.terraform.component import is_own_stack
 from aether_infra.terraform.tree import once_per_construct, stack_of

@@ -20,7 +20,7 @@ from aether_infra.aws.limits import GROUP_RULES
 from aether_infra.cluster.networks import NOBODY
 from aether_infra.cluster.tokens import LIST_TOKEN, TOKEN, is_unknown
 from aether_infra.errors import Problem
-from aether_infra.terraform.arguments import find_value_problems, reject
+from aether_infra.terraform.argument_checks import find_value_problems, reject
 from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.component import warn_in_team_stack
 from aether_infra.terraform.protection import add_protection

@@ -18,8 +18,8 @@ from aether_infra import aws as constructs  # loads only the constructs that are
 from aether_infra.aws.config import AwsConfig
 from aether_infra.aws.constructs.cluster import AwsArguments
 from aether_infra.aws.constructs.identity import configure_roles
+from aether_infra.aws.constructs.requirement_documents import describe_parts
 from aether_infra.aws.constructs.requirement_record import record_requirements
-from aether_infra.aws.constructs.requirements import describe_parts
 from aether_infra.aws.regions import partition
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.terraform.manager_construct import ManagerArguments

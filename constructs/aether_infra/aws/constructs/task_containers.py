@@ -21,7 +21,12 @@ from aether_infra.aws.sizes import MAX_TASK_MIB
 from aether_infra.cluster.node_settings import DATA_PATH
 from aether_infra.cluster.tokens import contains_unknown
 from aether_infra.config.checks import number, string
-from aether_infra.terraform.arguments import find_item_problems, find_references, find_value_problems, reject
+from aether_infra.terraform.argument_checks import (
+    find_item_problems,
+    find_references,
+    find_value_problems,
+    reject,
+)
 from aether_infra.terraform.unknown_maps import list_entries
 
 LogDriver: TypeAlias = Literal["awsfirelens", "awslogs", "splunk"]

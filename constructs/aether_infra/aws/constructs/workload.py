@@ -14,8 +14,8 @@ from aether_infra.aws.constructs.stack import AwsStack
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.kubernetes.constructs.node_secrets import StoredSecrets
 from aether_infra.kubernetes.constructs.stack import WorkloadStack
-from aether_infra.kubernetes.names import NODE_PORTS
 from aether_infra.kubernetes.pools import NODE_POOL, SPOT_POOL, on_pool
+from aether_infra.kubernetes.shared_names import NODE_PORTS
 from aether_infra.terraform.strings import encode_json
 
 

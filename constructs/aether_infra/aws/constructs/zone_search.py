@@ -15,7 +15,7 @@ from cdktf_cdktf_provider_aws.route53_record import Route53Record
 from constructs import Construct
 
 from aether_infra.cluster.markers import PLAN_TIME, STORED_PLAN_TIME
-from aether_infra.terraform.arguments import to_operand
+from aether_infra.terraform.argument_checks import to_operand
 from aether_infra.terraform.builtin import DataResource, ListCheck
 from aether_infra.terraform.component import is_own_stack
 from aether_infra.terraform.tree import stack_of

@@ -13,14 +13,15 @@ from typing import Final
 from attrs import evolve, field, frozen
 
 from aether_infra.aws.remote.cli import ARN_ACCOUNT, SESSION_PLUGIN, AwsCli
-from aether_infra.aws.remote.ec2 import InstanceRestarter, Instances, ManagerInstances, run_command
+from aether_infra.aws.remote.ec2_instances import InstanceRestarter, Instances, ManagerInstances, run_command
 from aether_infra.aws.remote.ecs import ManagerTasks, TaskRestarter, Tasks
+from aether_infra.aws.remote.hiding_rules import ListenerRouting
 from aether_infra.aws.remote.log_drivers import describe_redirection
-from aether_infra.aws.remote.routing import ListenerRouting
 from aether_infra.cluster.api_keys import CLIENT_KEY
 from aether_infra.kubernetes.remote import access as kubernetes
-from aether_infra.kubernetes.remote.api import ManagedKubernetes
+from aether_infra.kubernetes.remote.api_server import ManagedKubernetes
 from aether_infra.remote.access import ClusterAccess
+from aether_infra.remote.cluster_identity import Identity
 from aether_infra.remote.deployment import DeployedCluster, WrongClusterError
 from aether_infra.remote.executables import (
     AccessError,
@@ -30,11 +31,10 @@ from aether_infra.remote.executables import (
     private_file,
     waiting,
 )
-from aether_infra.remote.identity import Identity
-from aether_infra.remote.keys import KeyStore
-from aether_infra.remote.lock import LOCK, LockStore
-from aether_infra.remote.logs import LogEntry, LogSource
-from aether_infra.remote.nodes import PlatformNode
+from aether_infra.remote.inventory import PlatformNode
+from aether_infra.remote.key_store import KeyStore
+from aether_infra.remote.lock_store import LOCK, LockStore
+from aether_infra.remote.node_logs import LogEntry, LogSource
 from aether_infra.remote.restarts import Restarter, SystemdRestarter
 from aether_infra.remote.teardown import ManagerWorkers
 from aether_infra.remote.tunnels import Tunnels, application_host, find_management_url

@@ -7,10 +7,10 @@ from typing import Any, Final, TypeVar
 
 from attrs import field, frozen
 
+from aether_infra.remote.cli_output import read
+from aether_infra.remote.cluster_identity import match_scope
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import Executable
-from aether_infra.remote.identity import match_scope
-from aether_infra.remote.responses import read
 
 AWS: Final = Executable(
     "aws", "https://docs.aws.amazon.com/cli/latest/userguide/getting-started-install.html"

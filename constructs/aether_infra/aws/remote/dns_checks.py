@@ -12,7 +12,7 @@ from aether_infra.aws.config import AwsConfig
 from aether_infra.aws.host_names import private_domain_name, validated_name, zone_contains
 from aether_infra.aws.regions import partition
 from aether_infra.aws.remote.cli import AwsCli
-from aether_infra.aws.remote.tags import Tag, Tagged
+from aether_infra.aws.remote.printed_tags import Tag, Tagged
 from aether_infra.cluster.tags import CLUSTER
 from aether_infra.remote.preflight import CheckResult, recommend, require, tolerate_failure
 

@@ -16,7 +16,7 @@ from aether_infra.cluster.membership import quorum_of
 from aether_infra.errors import KeyEdit, Remedy
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import AccessError, ExecutableError
-from aether_infra.remote.nodes import (
+from aether_infra.remote.inventory import (
     RECOVERY_PAGE,
     Inventory,
     NodeRestart,

@@ -15,7 +15,7 @@ from typing import Any, Final
 from attrs import field, frozen
 
 from aether_infra.aws.remote.cli import AwsCli
-from aether_infra.aws.remote.tags import Tag
+from aether_infra.aws.remote.printed_tags import Tag
 from aether_infra.remote.executables import AccessError, ExecutableError
 from aether_infra.remote.polling import wait_until
 from aether_infra.remote.preflight import Obstacle

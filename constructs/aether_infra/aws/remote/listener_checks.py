@@ -9,14 +9,14 @@ from attrs import frozen
 from aether_infra.aws.config import AwsConfig
 from aether_infra.aws.limits import MAX_RULE_PRIORITY
 from aether_infra.aws.remote.cli import AwsCli
-from aether_infra.aws.remote.routing import (
+from aether_infra.aws.remote.hiding_rules import (
     TAKEN_NAME,
     ListenerRule,
     compare_rules,
     describe_conflict,
     read_rules,
 )
-from aether_infra.aws.remote.tags import Tag, Tagged
+from aether_infra.aws.remote.printed_tags import Tag, Tagged
 from aether_infra.cluster.tags import CLUSTER
 from aether_infra.remote.executables import ExecutableError
 from aether_infra.remote.preflight import CheckResult, recommend, require

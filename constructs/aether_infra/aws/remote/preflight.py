@@ -19,10 +19,10 @@ from aether_infra.aws.remote.dns_checks import DnsChecks
 from aether_infra.aws.remote.guardduty import find_guardduty_resources
 from aether_infra.aws.remote.listener_checks import check_listener, find_rule_conflict
 from aether_infra.aws.remote.network_acls import check_network_acls
-from aether_infra.aws.remote.reachability import check_prefix_lists, check_subnets
-from aether_infra.aws.remote.requirements import find_unmet
+from aether_infra.aws.remote.requirement_checks import find_unmet
+from aether_infra.aws.remote.route_checks import check_prefix_lists, check_subnets
 from aether_infra.aws.remote.simulator import find_denied, find_principal
-from aether_infra.cluster.requirements import Requirement
+from aether_infra.cluster.requirement_format import Requirement
 from aether_infra.cluster.tags import CLUSTER
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import AccessError, Executable

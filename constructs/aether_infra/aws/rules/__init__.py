@@ -2,6 +2,12 @@
 
 from typing import Final
 
-from aether_infra.aws.rules import account, compute, database, load_balancer, network
+from aether_infra.aws.rules import (
+    account_rules,
+    compute_rules,
+    database_rules,
+    load_balancer_rules,
+    network_rules,
+)
 
-MODULES: Final = (account, compute, database, load_balancer, network)
+MODULES: Final = (account_rules, compute_rules, database_rules, load_balancer_rules, network_rules)

@@ -11,11 +11,11 @@ from cdktf_cdktf_provider_azurerm.data_azurerm_client_config import DataAzurermC
 from cdktf_cdktf_provider_azurerm.network_security_rule import NetworkSecurityRule
 
 from aether_infra.azure.config import USE_GATEWAY, VM_SIZE, AzureConfig
-from aether_infra.azure.constructs.access import NodeAccess
 from aether_infra.azure.constructs.identity import Identity
 from aether_infra.azure.constructs.load_balancer import Address
 from aether_infra.azure.constructs.logs import Logs
 from aether_infra.azure.constructs.network import AnyNetwork, Network
+from aether_infra.azure.constructs.node_access import NodeAccess
 from aether_infra.azure.constructs.priorities import PriorityGuard
 from aether_infra.azure.constructs.registry import Registry
 from aether_infra.azure.constructs.resource_group import AnyResourceGroup
@@ -23,8 +23,8 @@ from aether_infra.azure.constructs.tags import add_tags
 from aether_infra.cluster.tokens import is_unknown
 from aether_infra.config.cluster_facts import Exposure
 from aether_infra.config.load import UNKNOWN
-from aether_infra.config.node import PORT
-from aether_infra.terraform.arguments import check_argument, check_single, find_item_problems
+from aether_infra.config.node_tables import PORT
+from aether_infra.terraform.argument_checks import check_argument, check_single, find_item_problems
 from aether_infra.terraform.cloud_cluster import CloudCluster
 from aether_infra.terraform.component import shared_data_source
 from aether_infra.terraform.pinning import pin_account, pin_network

@@ -21,7 +21,7 @@ from constructs import Construct
 
 from aether_infra.azure.constructs.resource_group import AnyResourceGroup, id_part, placement
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
-from aether_infra.terraform.arguments import find_references, reject
+from aether_infra.terraform.argument_checks import find_references, reject
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.signature import validated

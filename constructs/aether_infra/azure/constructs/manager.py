@@ -10,10 +10,10 @@ from cdktf_cdktf_provider_azurerm.role_definition import RoleDefinition, RoleDef
 from constructs import Construct
 
 from aether_infra.azure.constructs.identity import Identity
-from aether_infra.azure.constructs.machine import Interface, VirtualMachine, shell_functions
 from aether_infra.azure.constructs.network import ExistingNetwork
 from aether_infra.azure.constructs.resource_group import id_prefix, unique_suffix
 from aether_infra.azure.constructs.security_group import SecurityGroup
+from aether_infra.azure.constructs.virtual_machine import Interface, VirtualMachine, shell_functions
 from aether_infra.azure.constructs.vm import VmCluster
 from aether_infra.azure.vm_sizes import data_device, is_arm
 from aether_infra.terraform.manager_construct import ManagerArguments, ManagerConstruct, VmManager

@@ -20,7 +20,7 @@ from constructs import Construct
 from aether_infra.azure.config import BASTION_SUBNET, DEFAULTS, ZONES, AzureConfig
 from aether_infra.azure.constructs.resource_group import AnyResourceGroup, id_part, id_prefix, placement
 from aether_infra.config.keys import check_of
-from aether_infra.terraform.arguments import check_argument
+from aether_infra.terraform.argument_checks import check_argument
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.pinning import pin_value

@@ -21,9 +21,9 @@ from constructs import Construct
 
 from aether_infra.azure.constructs.drain import NOTIFICATION
 from aether_infra.azure.constructs.logs import AGENT, agent_settings
-from aether_infra.azure.constructs.machine import BOOT_DISK_GIB, IP_CONFIGURATION, MachineSettings
 from aether_infra.azure.constructs.resource_group import AnyResourceGroup, placement
 from aether_infra.azure.constructs.security_group import SecurityGroup
+from aether_infra.azure.constructs.virtual_machine import BOOT_DISK_GIB, IP_CONFIGURATION, MachineSettings
 from aether_infra.azure.vm_sizes import disk_type
 from aether_infra.cluster.cluster import AetherCluster, liveness_port
 from aether_infra.cluster.machine import update_script

@@ -11,15 +11,13 @@ from attrs import evolve, field, frozen
 
 from aether_infra.cluster.tags import is_manager_worker
 from aether_infra.kubernetes.remote import access as kubernetes
-from aether_infra.kubernetes.remote.api import ManagedKubernetes
+from aether_infra.kubernetes.remote.api_server import ManagedKubernetes
 from aether_infra.remote.access import ClusterAccess
+from aether_infra.remote.cli_output import parse, read
+from aether_infra.remote.cluster_identity import Identity, match_scope
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import AccessError, Executable, ExecutableError, Tunnel, private_file
-from aether_infra.remote.identity import Identity, match_scope
-from aether_infra.remote.keys import TwoSecretKeyStore
-from aether_infra.remote.lock import LOCK, LockStore
-from aether_infra.remote.logs import LogEntry, LogSource
-from aether_infra.remote.nodes import (
+from aether_infra.remote.inventory import (
     MISSING,
     Inventory,
     PlatformNode,
@@ -27,7 +25,9 @@ from aether_infra.remote.nodes import (
     add_missing_core_nodes,
     describe_vm,
 )
-from aether_infra.remote.responses import parse, read
+from aether_infra.remote.key_store import TwoSecretKeyStore
+from aether_infra.remote.lock_store import LOCK, LockStore
+from aether_infra.remote.node_logs import LogEntry, LogSource
 from aether_infra.remote.restarts import SCRIPT_SECONDS, SystemdRestarter
 from aether_infra.remote.teardown import ManagerWorkers
 from aether_infra.remote.tunnels import Tunnels, application_host, find_management_url

@@ -25,7 +25,7 @@ import java.security.ProtectionDomain;
  * <p>Aether listens on all addresses, and has no setting for that. It opens each TCP and UDP port through one method of
  * Netty, so this agent replaces the address there.
  *
- * <p>Its argument is a file, to which it appends the number of each port that it binds: see dev/node.py.
+ * <p>Its argument is a file, to which it appends the number of each port that it binds: see dev/local_node.py.
  */
 public final class DevAgent implements ClassFileTransformer, CodeTransform {
     private static final String BOOTSTRAP = "io/netty/bootstrap/AbstractBootstrap";

@@ -10,12 +10,12 @@ from cdktf_cdktf_provider_digitalocean.firewall import FirewallInboundRule
 
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.cluster_facts import Exposure
-from aether_infra.config.node import PORT
+from aether_infra.config.node_tables import PORT
 from aether_infra.digitalocean.config import DigitaloceanConfig
 from aether_infra.digitalocean.constructs.firewall import Firewall
 from aether_infra.digitalocean.constructs.network import AnyNetwork
 from aether_infra.digitalocean.constructs.tags import add_tags
-from aether_infra.terraform.arguments import check_argument, check_single
+from aether_infra.terraform.argument_checks import check_argument, check_single
 from aether_infra.terraform.cloud_cluster import CloudCluster
 from aether_infra.terraform.signature import validated
 from aether_infra.terraform.stable_id import stable_id

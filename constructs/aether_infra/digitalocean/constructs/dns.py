@@ -17,7 +17,7 @@ from constructs import Construct
 
 from aether_infra.cluster.names import resource_name
 from aether_infra.terraform.annotations import warn_of_foreign_zone
-from aether_infra.terraform.arguments import to_operand
+from aether_infra.terraform.argument_checks import to_operand
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.domain import DomainConstruct
 from aether_infra.terraform.replacement import UNIQUE_SUFFIX

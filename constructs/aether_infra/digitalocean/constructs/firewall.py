@@ -9,7 +9,7 @@ from cdktf_cdktf_provider_digitalocean.firewall import Firewall as FirewallResou
 from cdktf_cdktf_provider_digitalocean.firewall import FirewallInboundRule, FirewallOutboundRule
 from constructs import Construct
 
-from aether_infra.terraform.arguments import reject
+from aether_infra.terraform.argument_checks import reject
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.signature import validated
 

@@ -12,7 +12,7 @@ from cdktf_cdktf_provider_digitalocean.uptime_check import UptimeCheck
 from constructs import Construct
 
 from aether_infra.cluster.tokens import contains_token
-from aether_infra.digitalocean.constructs.access import NodeAccess
+from aether_infra.digitalocean.constructs.node_access import NodeAccess
 from aether_infra.terraform.addresses import Port
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.signature import validated

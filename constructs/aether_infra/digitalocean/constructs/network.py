@@ -13,7 +13,7 @@ from aether_infra.cluster.tokens import contains_unknown
 from aether_infra.config.keys import check_of
 from aether_infra.digitalocean.config import DEFAULTS, DigitaloceanConfig
 from aether_infra.digitalocean.constructs.ranges import claim_range, free_range
-from aether_infra.terraform.arguments import check_argument, to_operand
+from aether_infra.terraform.argument_checks import check_argument, to_operand
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.protection import add_protection

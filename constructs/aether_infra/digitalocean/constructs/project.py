@@ -9,7 +9,7 @@ from cdktf_cdktf_provider_digitalocean.project import Project
 from cdktf_cdktf_provider_digitalocean.project_resources import ProjectResources
 from constructs import Construct
 
-from aether_infra.digitalocean.constructs.arguments import change_argument
+from aether_infra.digitalocean.constructs.resource_arguments import change_argument
 
 GROUPED: Final = (
     "digitalocean_droplet",

@@ -10,7 +10,7 @@ from constructs import Construct
 
 from aether_infra.cluster.tags import CLUSTER, MANAGER
 from aether_infra.cluster.tokens import is_unknown
-from aether_infra.digitalocean.constructs.arguments import change_argument
+from aether_infra.digitalocean.constructs.resource_arguments import change_argument
 from aether_infra.terraform.strings import to_expression, to_token
 from aether_infra.terraform.unknown_maps import split_map
 

@@ -12,8 +12,8 @@ from aether_infra.digitalocean.constructs.doks import DoksCluster
 from aether_infra.digitalocean.constructs.stack import DigitaloceanStack
 from aether_infra.kubernetes.constructs.metrics_server import MetricsServer
 from aether_infra.kubernetes.constructs.stack import WorkloadStack
-from aether_infra.kubernetes.names import NODE_PORTS
 from aether_infra.kubernetes.pools import NODE_POOL, SYSTEM_POOL, on_pool
+from aether_infra.kubernetes.shared_names import NODE_PORTS
 
 CLOSED_TO_INTERNET: Final = {"kubernetes.digitalocean.com/firewall-managed": "false"}
 """Keeps DOKS from opening a Service's node port to the internet. Source:

@@ -19,15 +19,13 @@ from aether_infra.cluster.scripts import render_template
 from aether_infra.cluster.tags import CLUSTER, is_manager_worker
 from aether_infra.digitalocean.deployed.exchange import INTERVAL_SECONDS, METADATA, PORT
 from aether_infra.kubernetes.remote import access as kubernetes
-from aether_infra.kubernetes.remote.api import ManagedKubernetes
+from aether_infra.kubernetes.remote.api_server import ManagedKubernetes
 from aether_infra.remote.access import ClusterAccess
+from aether_infra.remote.cli_output import parse, read
+from aether_infra.remote.cluster_identity import Identity
 from aether_infra.remote.deployment import DeployedCluster, WrongClusterError
 from aether_infra.remote.executables import SSH, SSH_OPTIONS, AccessError, Executable, Tunnel
-from aether_infra.remote.identity import Identity
-from aether_infra.remote.keys import KeyStore, find_variable
-from aether_infra.remote.lock import LOCK, LockStore
-from aether_infra.remote.logs import LogEntry, LogSource
-from aether_infra.remote.nodes import (
+from aether_infra.remote.inventory import (
     MISSING,
     Inventory,
     PlatformNode,
@@ -35,7 +33,9 @@ from aether_infra.remote.nodes import (
     add_missing_core_nodes,
     describe_vm,
 )
-from aether_infra.remote.responses import parse, read
+from aether_infra.remote.key_store import KeyStore, find_variable
+from aether_infra.remote.lock_store import LOCK, LockStore
+from aether_infra.remote.node_logs import LogEntry, LogSource
 from aether_infra.remote.restarts import SCRIPT_SECONDS, SystemdRestarter
 from aether_infra.remote.teardown import ManagerWorkers
 from aether_infra.remote.tunnels import LOOPBACK, Tunnels

@@ -13,16 +13,16 @@ from constructs import IConstruct
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.checks import network as ipv4_network
 from aether_infra.config.load import UNKNOWN
-from aether_infra.config.node import PORT
+from aether_infra.config.node_tables import PORT
 from aether_infra.gcp.config import SHARED_ACCOUNT, GcpConfig
-from aether_infra.gcp.constructs.access import NodeAccess
 from aether_infra.gcp.constructs.grants import add_grant
 from aether_infra.gcp.constructs.identity import ServiceAccount
 from aether_infra.gcp.constructs.labels import add_labels
 from aether_infra.gcp.constructs.load_balancer import AnyLoadBalancer, LoadBalancer, PassthroughLoadBalancer
 from aether_infra.gcp.constructs.network import AnyNetwork, Network
+from aether_infra.gcp.constructs.node_access import NodeAccess
 from aether_infra.gcp.constructs.registry import Registry, is_shared, project_of
-from aether_infra.terraform.arguments import check_argument, check_single
+from aether_infra.terraform.argument_checks import check_argument, check_single
 from aether_infra.terraform.cloud_cluster import CloudCluster
 from aether_infra.terraform.component import provider_of, shared_data_source
 from aether_infra.terraform.pinning import pin_account

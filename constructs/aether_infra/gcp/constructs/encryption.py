@@ -11,7 +11,7 @@ from cdktf_cdktf_provider_google.kms_crypto_key_iam_member import KmsCryptoKeyIa
 from constructs import Construct
 
 from aether_infra.gcp.constructs.owned_bindings import add_owned_binding
-from aether_infra.terraform.arguments import find_references, reject
+from aether_infra.terraform.argument_checks import find_references, reject
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.signature import validated
 from aether_infra.terraform.stack import ClusterStack

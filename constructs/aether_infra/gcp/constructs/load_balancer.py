@@ -23,7 +23,7 @@ from aether_infra.config.checks import network as ipv4_network
 from aether_infra.gcp.config import DEFAULTS
 from aether_infra.gcp.constructs.dns import Domain
 from aether_infra.gcp.constructs.network import AnyNetwork
-from aether_infra.terraform.arguments import check_items
+from aether_infra.terraform.argument_checks import check_items
 from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.protection import add_protection

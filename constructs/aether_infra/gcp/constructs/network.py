@@ -20,7 +20,7 @@ from constructs import Construct
 
 from aether_infra.config.keys import check_of
 from aether_infra.gcp.config import DEFAULTS, GcpConfig
-from aether_infra.terraform.arguments import check_argument, find_key_problems, reject
+from aether_infra.terraform.argument_checks import check_argument, find_key_problems, reject
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.protection import add_protection

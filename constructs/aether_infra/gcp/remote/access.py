@@ -14,16 +14,16 @@ from attrs import field, frozen
 
 from aether_infra.cluster.tags import is_manager_worker
 from aether_infra.kubernetes.remote import access as kubernetes
-from aether_infra.kubernetes.remote.api import ManagedKubernetes
+from aether_infra.kubernetes.remote.api_server import ManagedKubernetes
 from aether_infra.remote.access import ClusterAccess
+from aether_infra.remote.cli_output import read
+from aether_infra.remote.cluster_identity import Identity, match_scope
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import Executable, Tunnel
-from aether_infra.remote.identity import Identity, match_scope
-from aether_infra.remote.keys import TwoSecretKeyStore
-from aether_infra.remote.lock import LOCK, LockStore
-from aether_infra.remote.logs import LogEntry, LogSource
-from aether_infra.remote.nodes import Inventory, PlatformNode, Role, add_missing_core_nodes, describe_vm
-from aether_infra.remote.responses import read
+from aether_infra.remote.inventory import Inventory, PlatformNode, Role, add_missing_core_nodes, describe_vm
+from aether_infra.remote.key_store import TwoSecretKeyStore
+from aether_infra.remote.lock_store import LOCK, LockStore
+from aether_infra.remote.node_logs import LogEntry, LogSource
 from aether_infra.remote.restarts import SCRIPT_SECONDS, SystemdRestarter
 from aether_infra.remote.teardown import ManagerWorkers
 from aether_infra.remote.tunnels import Tunnels, find_management_url

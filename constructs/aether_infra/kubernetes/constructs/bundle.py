@@ -18,7 +18,7 @@ from aether_infra.cluster.node_settings import BUNDLE_PATH
 from aether_infra.kubernetes.constructs.blocks import find_blocks
 from aether_infra.kubernetes.constructs.namespace import Namespace
 from aether_infra.kubernetes.constructs.resource import AddObject, KubernetesDataSource, KubernetesResource
-from aether_infra.kubernetes.names import BUNDLE, BUNDLE_INDEX, NODE_CONTAINER
+from aether_infra.kubernetes.shared_names import BUNDLE, BUNDLE_INDEX, NODE_CONTAINER
 from aether_infra.terraform.builtin import resource_address
 from aether_infra.terraform.bundle import read_bundle_base64
 from aether_infra.terraform.stack import ClusterStack

@@ -25,14 +25,14 @@ from aether_infra.kubernetes.constructs.pod import (
 )
 from aether_infra.kubernetes.constructs.removals import find_removals
 from aether_infra.kubernetes.constructs.resource import KubernetesResource, role_binding
-from aether_infra.kubernetes.names import (
+from aether_infra.kubernetes.pools import POOL_LABEL, SYSTEM_POOL
+from aether_infra.kubernetes.shared_names import (
     CLIENT_LABEL,
     MANAGER,
     SETTINGS_ANNOTATION,
     WORKER_DEPLOYMENT,
     node_labels,
 )
-from aether_infra.kubernetes.pools import POOL_LABEL, SYSTEM_POOL
 from aether_infra.terraform.manager_construct import ManagerArguments, ManagerConstruct
 from aether_infra.terraform.signature import validated
 from aether_infra.terraform.strings import encode_json

@@ -10,8 +10,8 @@ from constructs import Construct
 
 from aether_infra.cluster.markers import PLAN_TIME, STORED_PLAN_TIME
 from aether_infra.kubernetes.constructs.resource import KubernetesDataSource, KubernetesResource
-from aether_infra.kubernetes.names import SETTINGS
-from aether_infra.terraform.arguments import to_operand
+from aether_infra.kubernetes.shared_names import SETTINGS
+from aether_infra.terraform.argument_checks import to_operand
 from aether_infra.terraform.builtin import DataResource
 
 MANAGED_BY: Final = "app.kubernetes.io/managed-by"

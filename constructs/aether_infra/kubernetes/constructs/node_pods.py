@@ -25,10 +25,10 @@ from aether_infra.kubernetes.constructs.pod import (
     environment_blocks,
     pull_policy,
 )
+from aether_infra.kubernetes.constructs.pod_settings import PEERS, copy_settings
 from aether_infra.kubernetes.constructs.removals import find_removals
 from aether_infra.kubernetes.constructs.resource import KubernetesResource
-from aether_infra.kubernetes.constructs.settings import PEERS, copy_settings
-from aether_infra.kubernetes.names import (
+from aether_infra.kubernetes.shared_names import (
     NODE_CONTAINER,
     SERVING_LABEL,
     SETTINGS_ANNOTATION,

@@ -11,7 +11,7 @@ from constructs import Construct
 
 from aether_infra.cluster.api_keys import CLIENT_KEY, missing_variables
 from aether_infra.kubernetes.constructs.resource import KubernetesResource
-from aether_infra.kubernetes.names import (
+from aether_infra.kubernetes.shared_names import (
     CLIENT_SECRET,
     GENERATED_SECRET,
     STORED_SECRET,

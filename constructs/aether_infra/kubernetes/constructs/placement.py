@@ -8,7 +8,7 @@ from typing import Any, Final
 from attrs import frozen
 
 from aether_infra.kubernetes.constructs.blocks import find_blocks
-from aether_infra.kubernetes.names import ZONE
+from aether_infra.kubernetes.shared_names import ZONE
 
 REQUIRED: Final = ("required_during_scheduling_ignored_during_execution",)
 PREFERRED: Final = ("preferred_during_scheduling_ignored_during_execution", "pod_affinity_term")

@@ -10,7 +10,7 @@ from cdktf import Fn, Token
 
 from aether_infra.cluster.node_settings import USER_ID
 from aether_infra.cluster.tokens import NO_TOKEN_AHEAD
-from aether_infra.kubernetes.names import (
+from aether_infra.kubernetes.shared_names import (
     LABEL_KEY,
     LABEL_VALUE,
     RESERVED_LABELS,

@@ -20,7 +20,7 @@ from cdktf import (
 from constructs import Construct
 
 from aether_infra.cluster.tokens import TOKEN
-from aether_infra.terraform.arguments import find_references, reject
+from aether_infra.terraform.argument_checks import find_references, reject
 from aether_infra.terraform.unknown_maps import map_argument
 from aether_infra.toolkit.selection import uses_terrain
 

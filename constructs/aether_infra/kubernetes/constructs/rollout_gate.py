@@ -21,7 +21,7 @@ from constructs import Construct
 from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP
 from aether_infra.kubernetes.constructs.resource import KubernetesDataSource
 from aether_infra.kubernetes.constructs.stateful_set import StatefulSet
-from aether_infra.kubernetes.names import HEADLESS_SERVICE, REVISION_ANNOTATION, SERVICE, STATEFUL_SET
+from aether_infra.kubernetes.shared_names import HEADLESS_SERVICE, REVISION_ANNOTATION, SERVICE, STATEFUL_SET
 from aether_infra.terraform.builtin import DataResource, resource_address
 from aether_infra.terraform.override import OUTAGE_OVERRIDE, allows_destructive
 

@@ -15,7 +15,7 @@ from aether_infra.kubernetes.constructs.aether_workload import AetherWorkload
 from aether_infra.kubernetes.constructs.manager import Manager
 from aether_infra.kubernetes.constructs.node_secrets import StoredSecrets
 from aether_infra.kubernetes.constructs.resource import KubernetesProvider, KubernetesResource
-from aether_infra.kubernetes.names import object_labels
+from aether_infra.kubernetes.shared_names import object_labels
 from aether_infra.terraform.stack import ClusterStack, Section
 
 SECRET_PREFIX: Final = "kubernetes:"  # noqa: S105 - a prefix

@@ -12,7 +12,12 @@ from constructs import Construct
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.kubernetes.constructs.pod import FOREIGN_ANNOTATIONS
 from aether_infra.kubernetes.constructs.resource import KubernetesResource, merge_unknown_maps
-from aether_infra.kubernetes.names import HEADLESS_SERVICE, REVISION_ANNOTATION, STATEFUL_SET, node_labels
+from aether_infra.kubernetes.shared_names import (
+    HEADLESS_SERVICE,
+    REVISION_ANNOTATION,
+    STATEFUL_SET,
+    node_labels,
+)
 from aether_infra.terraform.final_arguments import FinalArguments
 from aether_infra.terraform.unknown_maps import split_map
 

@@ -10,7 +10,7 @@ from aether_infra.cluster.networks import ANYWHERE, NOBODY
 from aether_infra.cluster.tokens import as_reference, is_unknown
 from aether_infra.kubernetes.constructs.mesh import Mesh
 from aether_infra.kubernetes.constructs.resource import AddObject, KubernetesResource
-from aether_infra.kubernetes.names import (
+from aether_infra.kubernetes.shared_names import (
     CLIENT_LABEL,
     HEADLESS_SERVICE,
     SERVICE,

@@ -11,13 +11,13 @@ from constructs import Construct
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.cpu_target import SMALL_VM_MILLICORES, WorkerCpu
 from aether_infra.cluster.tags import POOL_LABEL
-from aether_infra.config.node import parse_cpu
+from aether_infra.config.node_tables import parse_cpu
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
 from aether_infra.kubernetes.constructs.pod import (
     FOREIGN_ANNOTATIONS,
 )
 from aether_infra.kubernetes.constructs.resource import AddObject, KubernetesResource
-from aether_infra.kubernetes.names import (
+from aether_infra.kubernetes.shared_names import (
     WORKER_DEPLOYMENT,
     node_labels,
 )

@@ -14,19 +14,24 @@ from attrs import field, frozen
 
 from aether_infra.cluster.api_keys import CLIENT_KEY
 from aether_infra.cluster.tags import CLUSTER
-from aether_infra.kubernetes.names import CLIENT_SECRET, GENERATED_SECRET, HEADLESS_SERVICE, STORED_SECRET
-from aether_infra.kubernetes.remote.api import KubernetesApi, ManagedKubernetes, Metadata
-from aether_infra.kubernetes.remote.identity import KubernetesIdentity
+from aether_infra.kubernetes.remote.api_server import KubernetesApi, ManagedKubernetes, Metadata
+from aether_infra.kubernetes.remote.namespace_identity import KubernetesIdentity
 from aether_infra.kubernetes.remote.pods import ManagerPods, PodRestarter, Pods
 from aether_infra.kubernetes.remote.volumes import PersistentVolumes
+from aether_infra.kubernetes.shared_names import (
+    CLIENT_SECRET,
+    GENERATED_SECRET,
+    HEADLESS_SERVICE,
+    STORED_SECRET,
+)
 from aether_infra.remote.access import ClusterAccess
+from aether_infra.remote.cli_output import read
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import AccessError, Tunnel, private_file
-from aether_infra.remote.keys import KeyStore
-from aether_infra.remote.lock import LOCK, LockStore
-from aether_infra.remote.logs import LogEntry, LogSource
-from aether_infra.remote.nodes import PlatformNode
-from aether_infra.remote.responses import read
+from aether_infra.remote.inventory import PlatformNode
+from aether_infra.remote.key_store import KeyStore
+from aether_infra.remote.lock_store import LOCK, LockStore
+from aether_infra.remote.node_logs import LogEntry, LogSource
 from aether_infra.remote.tunnels import LOOPBACK, Tunnels
 
 REFERENCE: Final = re.compile(r"(?:kubernetes:)?[\w.-]+/[\w.-]+")

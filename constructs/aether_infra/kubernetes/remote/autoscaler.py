@@ -11,8 +11,8 @@ from typing import Final
 from attrs import field, frozen
 
 from aether_infra.errors import Remedy
-from aether_infra.kubernetes.names import WORKER_DEPLOYMENT
-from aether_infra.kubernetes.remote.api import KubernetesApi
+from aether_infra.kubernetes.remote.api_server import KubernetesApi
+from aether_infra.kubernetes.shared_names import WORKER_DEPLOYMENT
 
 KIND: Final = "horizontalpodautoscaler"
 AWAITED_METRICS: Final = ("no metrics returned", "did not receive metrics")

@@ -15,13 +15,14 @@ from attrs import evolve, field, frozen
 from aether_infra.cluster.membership import quorum_of
 from aether_infra.cluster.tags import CLUSTER, ROLE
 from aether_infra.errors import Remedy
-from aether_infra.kubernetes.names import MANAGER, STATEFUL_SET, core_pod_names
-from aether_infra.kubernetes.remote.api import INSTANCE, KubernetesApi, KubernetesObject, Metadata
+from aether_infra.kubernetes.remote.api_server import INSTANCE, KubernetesApi, KubernetesObject, Metadata
 from aether_infra.kubernetes.remote.autoscaler import find_autoscaler_warnings
-from aether_infra.kubernetes.remote.recovery import Recovery
+from aether_infra.kubernetes.remote.lost_nodes import Recovery
+from aether_infra.kubernetes.shared_names import MANAGER, STATEFUL_SET, core_pod_names
 from aether_infra.messages.progress import report
+from aether_infra.remote.cli_output import read
 from aether_infra.remote.executables import AccessError, ExecutableError
-from aether_infra.remote.nodes import (
+from aether_infra.remote.inventory import (
     MISSING,
     RECOVERY_PAGE,
     TERMINATING,
@@ -31,7 +32,6 @@ from aether_infra.remote.nodes import (
     Role,
 )
 from aether_infra.remote.polling import wait_until
-from aether_infra.remote.responses import read
 from aether_infra.remote.restarts import JOIN_SECONDS, SCRIPT_SECONDS, Restarter, wait_for_replacement
 from aether_infra.remote.teardown import DELETE_SECONDS, ManagerWorkers
 

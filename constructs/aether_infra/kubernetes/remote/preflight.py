@@ -10,14 +10,14 @@ from typing import Any, ClassVar
 from aether_infra.cluster.cluster import CORE_NODES
 from aether_infra.cluster.tags import CLUSTER
 from aether_infra.kubernetes.config import KubernetesConfig
-from aether_infra.kubernetes.names import HEADLESS_SERVICE, SETTINGS, core_pod_names
-from aether_infra.kubernetes.remote.api import (
+from aether_infra.kubernetes.remote.api_server import (
     INSTANCE,
     KUBECTL,
     describe_context,
     existing_kubectl,
     kubeconfig_files,
 )
+from aether_infra.kubernetes.shared_names import HEADLESS_SERVICE, SETTINGS, core_pod_names
 from aether_infra.remote.deployment import DeployedCluster, read_uid
 from aether_infra.remote.executables import AccessError, ExecutableError
 from aether_infra.remote.preflight import (

@@ -9,12 +9,12 @@ from typing import Final
 from attrs import field, frozen
 
 from aether_infra.cluster.tags import CLUSTER
-from aether_infra.kubernetes.names import HEADLESS_SERVICE, MANAGER, STATEFUL_SET
-from aether_infra.kubernetes.remote.api import KubernetesApi, KubernetesObject, Metadata
+from aether_infra.kubernetes.remote.api_server import KubernetesApi, KubernetesObject, Metadata
+from aether_infra.kubernetes.shared_names import HEADLESS_SERVICE, MANAGER, STATEFUL_SET
+from aether_infra.remote.cli_output import read
 from aether_infra.remote.deployment import WrongClusterError
 from aether_infra.remote.executables import ExecutableError
 from aether_infra.remote.polling import wait_until
-from aether_infra.remote.responses import read
 from aether_infra.remote.teardown import DELETE_SECONDS, Volumes
 
 DELETE_POLICY: Final = '{"spec": {"persistentVolumeReclaimPolicy": "Delete"}}'

@@ -8,7 +8,7 @@ from cdktf import TerraformDataSource, TerraformResource
 from constructs import Construct
 
 from aether_infra.config.checks import network
-from aether_infra.config.node import PORT
+from aether_infra.config.node_tables import PORT
 from aether_infra.oracle.bindings.core_network_security_group_security_rule import (
     CoreNetworkSecurityGroupSecurityRule,
 )
@@ -20,7 +20,7 @@ from aether_infra.oracle.constructs.protection import pin_compartment
 from aether_infra.oracle.constructs.registry import Registry
 from aether_infra.oracle.constructs.security_group import PROTOCOLS, SecurityGroup
 from aether_infra.oracle.constructs.tags import add_tags
-from aether_infra.terraform.arguments import check_argument, check_single
+from aether_infra.terraform.argument_checks import check_argument, check_single
 from aether_infra.terraform.cloud_cluster import CloudCluster
 from aether_infra.terraform.component import shared_data_source
 from aether_infra.terraform.pinning import pin_account, pin_network

@@ -12,7 +12,7 @@ from aether_infra.oracle.bindings.logging_log import LoggingLog
 from aether_infra.oracle.bindings.logging_log_group import LoggingLogGroup
 from aether_infra.oracle.config import OracleConfig
 from aether_infra.oracle.constructs.compartment import Compartment
-from aether_infra.terraform.arguments import find_value_problems
+from aether_infra.terraform.argument_checks import find_value_problems
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.signature import validated

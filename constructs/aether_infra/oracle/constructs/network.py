@@ -29,7 +29,7 @@ from aether_infra.oracle.bindings.data_oci_core_vcn import DataOciCoreVcn
 from aether_infra.oracle.config import DEFAULTS, OracleConfig
 from aether_infra.oracle.constructs.compartment import Compartment
 from aether_infra.oracle.constructs.logs import Logs
-from aether_infra.terraform.arguments import check_argument
+from aether_infra.terraform.argument_checks import check_argument
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.pinning import pin_value

@@ -16,7 +16,7 @@ from aether_infra.oracle.bindings.core_network_security_group_security_rule impo
 )
 from aether_infra.oracle.constructs.compartment import Compartment
 from aether_infra.oracle.constructs.network import AnyNetwork
-from aether_infra.terraform.arguments import find_references, iterate_list, reject
+from aether_infra.terraform.argument_checks import find_references, iterate_list, reject
 from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.replacement import defer_deletion
 

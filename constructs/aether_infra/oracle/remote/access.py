@@ -26,15 +26,13 @@ from aether_infra.cluster.api_keys import (
 )
 from aether_infra.cluster.tags import is_manager_worker, role_of
 from aether_infra.kubernetes.remote import access as kubernetes
-from aether_infra.kubernetes.remote.api import ManagedKubernetes
+from aether_infra.kubernetes.remote.api_server import ManagedKubernetes
 from aether_infra.remote.access import ClusterAccess
+from aether_infra.remote.cli_output import read
+from aether_infra.remote.cluster_identity import Identity
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import SSH, SSH_OPTIONS, AccessError, Executable
-from aether_infra.remote.identity import Identity
-from aether_infra.remote.keys import KeyStore
-from aether_infra.remote.lock import LOCK, LockStore
-from aether_infra.remote.logs import LogEntry, LogSource
-from aether_infra.remote.nodes import (
+from aether_infra.remote.inventory import (
     MISSING,
     Inventory,
     PlatformNode,
@@ -42,8 +40,10 @@ from aether_infra.remote.nodes import (
     add_missing_core_nodes,
     describe_vm,
 )
+from aether_infra.remote.key_store import KeyStore
+from aether_infra.remote.lock_store import LOCK, LockStore
+from aether_infra.remote.node_logs import LogEntry, LogSource
 from aether_infra.remote.polling import wait_until
-from aether_infra.remote.responses import read
 from aether_infra.remote.restarts import SCRIPT_SECONDS, Restarter, wait_for_replacement
 from aether_infra.remote.teardown import ManagerWorkers
 from aether_infra.remote.tunnels import LOOPBACK, Tunnels, application_host, find_management_url

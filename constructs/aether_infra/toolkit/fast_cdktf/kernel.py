@@ -21,7 +21,7 @@ from jsii._kernel.providers.process import _CompleteRequest, _NodeProcess, jdefa
 from jsii.errors import ErrorType, JavaScriptError, JSIIError
 
 from aether_infra.errors import CommandError
-from aether_infra.toolkit.fast_cdktf.node import advise_on_node, find_node, is_own_node
+from aether_infra.toolkit.fast_cdktf.nodejs import advise_on_node, find_node, is_own_node
 
 NODE_OPTIONS: Final = (
     "--max-old-space-size=4096",  # in MB, like jsii

@@ -1,0 +1,266 @@
+"""Start a local node, check that it is safe to use, and remove it without a trace."""
+
+from __future__ import annotations
+
+import os
+import re
+import secrets
+import signal
+import socket
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from aether_infra.applications.desired import write_key
+from aether_infra.cluster.jvm_report import format_repaired
+from aether_infra.cluster.ports import Ports
+from aether_infra.cluster.protocol import Key
+from aether_infra.cluster.releases import DEFAULT_VERSION
+from aether_infra.dev.launch import DEV_AGENT, HEAP_MIB, NODE_ID, REPAIR_AGENT, STANDALONE_AGENT, Launch
+from aether_infra.errors import CommandError, ConfigError, Problem, UsageError
+from aether_infra.messages.progress import report
+from aether_infra.remote.executables import free_port, is_listening
+from aether_infra.remote.management_api import ApiError, ManagementApi, NoResponseError
+from aether_infra.remote.member_list import read_membership
+from aether_infra.remote.tunnels import LOOPBACK
+
+START_SECONDS: Final = 180
+POLL_SECONDS: Final = 0.1
+LOG_SECONDS: Final = 2
+"""How long to wait for the last lines of a node that has exited."""
+SUSPENDED_SECONDS: Final = 3
+"""How long a node with a debugger's port may take to respond, before it counts as suspended."""
+CLUSTER_PORTS: Final = range(20000, 30000)
+"""Below the ports that systems assign, so none can equal the management port."""
+PLAIN_PATH: Final = re.compile(r"[\w/:.+@~-]+", re.ASCII)
+"""A path that is the same in a URL. Aether does not decode that of a JAR."""
+OUT_OF_MEMORY_STATUS: Final = 3
+"""The exit status of a JVM with `-XX:+ExitOnOutOfMemoryError`."""
+FULL_HEAP_MIB: Final = HEAP_MIB * 6 // 10
+"""The live data from which a restart is advised. The figure lags, and the next build needs room too."""
+LIVE_DATA: Final = re.compile(rb"(?m)^jvm_gc_live_data_size_bytes\S* (\S+)")
+HEAP_GROWS: Final = "Aether keeps a part of each build in memory"
+OTHER_RELEASE: Final = f"It must be the JAR of Aether {DEFAULT_VERSION}"
+
+
+class NodeExitError(CommandError):
+    """The node's process has ended."""
+
+
+def check_ports(by_option: Mapping[str, int | None]) -> None:
+    """Raise a ConfigError if one of the user's TCP ports is not available."""
+    problems = []
+    first: dict[int, str] = {}
+    for option, port in by_option.items():
+        if not port:
+            continue
+        # macOS can bind to loopback while another process listens on all addresses.
+        problem = "is in use" if is_listening(port) else _try_to_bind(port, socket.SOCK_STREAM)
+        if first.setdefault(port, option) != option:
+            problem = f"is also that of {first[port]}"
+        if problem:
+            problems.append(
+                Problem("", f"port {port} {problem}. To use a free one, add {option} {free_port()}")
+            )
+    if problems:
+        raise ConfigError(problems, "ports")
+
+
+def choose_ports(application: int, debugger: int | None) -> Ports:
+    """Add free ports to that of the applications."""
+    for _ in range(100):
+        ports = Ports(application=application, management=free_port(), cluster=secrets.choice(CLUSTER_PORTS))
+        udp = (ports.cluster, ports.failure_detection)
+        if {application, debugger}.isdisjoint({ports.management, *udp}) and not any(
+            _try_to_bind(port, socket.SOCK_DGRAM) for port in udp
+        ):
+            return ports
+    raise CommandError("cannot find a free UDP port for the node")
+
+
+def _try_to_bind(port: int, kind: socket.SocketKind) -> str:
+    """Return why a port is not available, if it is not."""
+    with socket.socket(socket.AF_INET, kind) as probe:
+        if (
+            kind == socket.SOCK_STREAM and os.name == "posix"
+        ):  # The last run may have left closed connections.
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            probe.bind((LOOPBACK, port))
+        except OSError as error:
+            return f"cannot be used: {error.strerror}"
+    return ""
+
+
+@contextmanager
+def run_node(launch: Launch) -> Iterator[LocalNode]:
+    """Yield a node that accepts deployments, and print its log. Raises a CommandError if it does not start."""
+    with TemporaryDirectory(prefix="aether-dev-") as name:
+        directory = Path(name).resolve()
+        if not PLAIN_PATH.fullmatch(directory.as_posix()):
+            raise UsageError(
+                f"Aether cannot load JARs from {directory.parent}, whose path has a space or a special character. "
+                "Set TMPDIR to another directory"
+            )
+        launch.write_files(directory)
+        process = subprocess.Popen(  # noqa: S603 - the user's own Java
+            launch.build_command(directory),
+            cwd=directory,
+            env=launch.environment,
+            stdin=subprocess.PIPE,  # The node exits when this is closed: see DevAgent.java.
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            start_new_session=True,  # Only this command gets the terminal's signals.
+        )
+        node = LocalNode(launch, directory, process)
+        try:
+            node.wait_until_ready()
+            yield node
+        finally:
+            node.kill()
+
+
+class LocalNode:
+    """A running process.
+
+    Attributes:
+        api: its management API, with the admin key.
+        application_url: where it serves the applications.
+        suspensions: how often `wait_while_suspended` has had to wait.
+    """
+
+    def __init__(self, launch: Launch, directory: Path, process: subprocess.Popen[bytes]) -> None:
+        self.api = ManagementApi(f"http://{LOOPBACK}:{launch.ports.management}", launch.keys.admin)
+        self.application_url = f"http://{LOOPBACK}:{launch.ports.application}"
+        self.suspensions = 0
+        self._ports = launch.ports
+        self._has_debugger = bool(launch.debug_port)
+        self._directory = directory
+        self._process = process
+        self._log = threading.Thread(target=self._relay_log, daemon=True)
+        self._log.start()
+
+    def check_alive(self) -> None:
+        """Raise a NodeExitError if the process has ended."""
+        code = self._process.poll()
+        if code is None:
+            return
+        self._log.join(LOG_SECONDS)
+        if code < 0:
+            raise NodeExitError(f"the node was killed by signal {-code}")
+        if code == OUT_OF_MEMORY_STATUS:
+            raise NodeExitError(f"the node has run out of memory. {HEAP_GROWS}, so run the command again")
+        raise NodeExitError(f"the node has exited with status {code}: see its log above")
+
+    def wait_while_suspended(self) -> None:
+        """Wait until a debugger lets the node respond. Raises a NodeExitError if the process has ended."""
+        if self._is_suspended():
+            self.suspensions += 1
+            report("Waiting for the node, which the debugger has probably suspended")
+            while self._is_suspended():
+                time.sleep(POLL_SECONDS)
+
+    def _is_suspended(self) -> bool:
+        self.check_alive()
+        if not self._has_debugger:
+            return False
+        try:
+            self.api.within(SUSPENDED_SECONDS).fetch(self.api.routes.status)
+        except ApiError as error:
+            return isinstance(error, NoResponseError)
+        return False
+
+    def warn_of_full_heap(self) -> None:
+        """Advise a restart before the heap is full. Without the metric, `check_alive` still explains the exit."""
+        with suppress(ApiError, ValueError):
+            found = LIVE_DATA.search(self.api.send("GET", self.api.routes.prometheus_metrics))
+            if found and (live_mib := float(found[1]) / 2**20) > FULL_HEAP_MIB:
+                report(
+                    f"warning: the node uses {live_mib:.0f} of its {HEAP_MIB} MiB of heap. {HEAP_GROWS}, "
+                    "so restart dev before it is full"
+                )
+
+    def wait_until_ready(self) -> None:
+        """Wait until the node accepts blueprints, and tell `app deploy` that it has the repairs."""
+        deadline = time.monotonic() + START_SECONDS
+        while not (on_duty_at := self._find_time_on_duty()):
+            try:
+                self.check_alive()
+            finally:
+                self._check_agents()  # An agent reports before it ends the JVM, and its error explains the exit.
+            if time.monotonic() > deadline:
+                raise CommandError(f"the node is not ready after {START_SECONDS} s: see its log above")
+            time.sleep(POLL_SECONDS)
+        self._check_loopback()
+        self._report_repairs(on_duty_at)
+
+    def kill(self) -> None:
+        """End the process and its children. It has nothing to save."""
+        if sys.platform == "win32":
+            self._process.kill()
+        else:
+            with suppress(ProcessLookupError, PermissionError):  # macOS raises the second for a zombie.
+                os.killpg(self._process.pid, signal.SIGKILL)
+        self._process.wait()
+        if self._process.stdin:
+            self._process.stdin.close()
+        self._log.join(LOG_SECONDS)
+
+    def _relay_log(self) -> None:
+        if self._process.stdout:
+            with self._process.stdout as lines:
+                for line in lines:
+                    with suppress(OSError):  # The terminal is closed, and the command is about to end.
+                        report(line.decode("utf-8", "replace").rstrip("\r\n"))
+
+    def _read_report(self, agent: str) -> list[str]:
+        """The complete lines that an agent has written."""
+        try:
+            text = (self._directory / f"{agent}.txt").read_text("utf-8", "replace")
+        except FileNotFoundError:
+            return []
+        return text.split("\n")[:-1]
+
+    def _find_time_on_duty(self) -> int:
+        """The time of the node's lifecycle state, once it is on duty and its own leader; until then 0."""
+        api = self.api.within(START_SECONDS)
+        with suppress(ApiError), api.expecting("list of lifecycle states"):
+            times = [
+                each["updatedAt"] for each in api.fetch(api.routes.lifecycles) if each["state"] == "ON_DUTY"
+            ]
+            if times and read_membership(api).leader:
+                return int(times[0])
+        return 0
+
+    def _check_agents(self) -> None:
+        expected = {"loaded", "applied"}
+        lines = [*self._read_report(REPAIR_AGENT), *self._read_report(STANDALONE_AGENT)]
+        # Without its carrier threads, a node only copes worse with overload.
+        if errors := [each for each in lines if each not in expected and not each.startswith("carriers: ")]:
+            raise CommandError(f"the repairs do not fit the node's JAR: {errors[0]}. {OTHER_RELEASE}")
+
+    def _check_loopback(self) -> None:
+        ports = (self._ports.management, self._ports.application, self._ports.cluster)
+        if others := _list_absent(map(str, ports), self._read_report(DEV_AGENT)):
+            raise CommandError(
+                f"the node has not bound port {', '.join(others)} to loopback. {OTHER_RELEASE}"
+            )
+
+    def _report_repairs(self, on_duty_at: int) -> None:
+        """Write the key that a supervisor writes: see `applications/node_jvms.py`."""
+        self._check_agents()
+        lines = self._read_report(REPAIR_AGENT)
+        if "applied" not in lines:
+            raise CommandError(f"the node has not loaded the repairs. {OTHER_RELEASE}")
+        jvm = format_repaired(HEAP_MIB, lacks_carriers=any(each.startswith("carriers: ") for each in lines))
+        write_key(self.api, f"{Key.ARCHIVES}.{NODE_ID}", f"{on_duty_at} {jvm}")
+
+
+def _list_absent(expected: Iterable[str], lines: list[str]) -> list[str]:
+    return [each for each in expected if each not in lines]
