@@ -59,7 +59,7 @@ class Result:
 def build_slice(directory: Path) -> Path:
     """Build the CPU-heavy slice with the demo's Maven project."""
     shutil.copytree(ROOT / "benchmarks/capacity-slice", directory / "src")
-    shutil.copy(ROOT / "applications/demo/pom.xml", directory)
+    shutil.copy(ROOT / "apps/demo/pom.xml", directory)
     command = ["mvn", "--batch-mode", "--quiet", "package"]
     subprocess.run(command, cwd=directory, stdout=sys.stderr, timeout=TIMEOUT_SECONDS, check=True)
     return directory / "target/demo-busy-1.0.0.jar"

@@ -28,7 +28,7 @@ from aether_infra.errors import AetherInfraError
 from aether_infra.provisioning.deployed import read_cluster
 
 ROOT = Path(__file__).resolve().parents[1]
-DEMO, EXAMPLES = ROOT / "applications/demo", ROOT / "apps/examples"
+DEMO, EXAMPLES = ROOT / "apps/demo", ROOT / "apps/examples"
 REQUESTS = 20
 """Number of consecutive correct responses that the demo must return."""
 PAUSE_SECONDS = 0.2

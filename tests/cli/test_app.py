@@ -25,7 +25,7 @@ from aether_infra.applications.jars import Resource, parse_manifest, read_slice
 from aether_infra.cli.main import run
 from aether_infra.remote.management_api import ApiError, ManagementApi
 
-DEMO = Path(__file__).parents[2] / "applications/demo"
+DEMO = Path(__file__).parents[2] / "apps/demo"
 KEYS = {"admin-key": "ADMIN", "client-key": "VIEWER"}
 
 

@@ -249,7 +249,7 @@ def test_init_gives_the_costs_of_the_default_cluster_too(capsys: pytest.CaptureF
 
 def test_init_writes_the_demo_but_overwrites_nothing(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["init", "--cloud", "aws", "--demo", "--yes"]) == 0
-    source = Path(__file__).parents[2] / "applications/demo"
+    source = Path(__file__).parents[2] / "apps/demo"
     names = ["blueprint.toml", "demo-hello-1.0.0.jar", "pom.xml"]
     names += ["src/main/java/demo/Hello.java", "src/main/resources/demo/routes.toml"]
     written = {path: path.read_bytes() for path in Path("demo").rglob("*") if path.is_file()}

@@ -41,7 +41,7 @@ def test_the_review_is_current(config: Path, capsys: pytest.CaptureFixture[str])
 
 
 def test_the_greetings_are_those_of_the_demo() -> None:
-    source = (ROOT / "applications/demo/src/main/java/demo/Hello.java").read_text("utf-8")
+    source = (ROOT / "apps/demo/src/main/java/demo/Hello.java").read_text("utf-8")
     page = (ROOT / "docs/first-application.md").read_text("utf-8")
     ((old, new),) = re.findall(r"""sed .* 's/"(.*)"/"(.*)"/'""", page)
     assert f'Greeting("{old}" + request.name() + "!")' in source

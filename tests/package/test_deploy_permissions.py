@@ -11,9 +11,9 @@ from aether_infra.clouds import CLOUDS
 from configs import ROOT
 
 
-@pytest.mark.parametrize("name", sorted(path.name for path in ROOT.glob("tools/aws-*-policy.json")))
+@pytest.mark.parametrize("name", sorted(path.name for path in ROOT.glob("policies/aws-*-policy.json")))
 def test_actions_of_an_aws_policy(name: str, snapshot: SnapshotAssertion) -> None:
-    statements = json.loads((ROOT / "tools" / name).read_bytes())["Statement"]
+    statements = json.loads((ROOT / "policies" / name).read_bytes())["Statement"]
     allowed = [each["Action"] for each in statements if each["Effect"] == "Allow"]
     actions = {action for each in allowed for action in ([each] if isinstance(each, str) else each)}
     assert "\n".join(sorted(actions)) == snapshot

@@ -23,7 +23,7 @@ from aether_infra.review.plan import Outputs, Plan
 from configs import ROOT
 
 SLICE = "com.example:demo-hello:1.0.0"
-DEMO = [f"{ROOT}/applications/demo/{name}" for name in ("blueprint.toml", "demo-hello-1.0.0.jar")]
+DEMO = [f"{ROOT}/apps/demo/{name}" for name in ("blueprint.toml", "demo-hello-1.0.0.jar")]
 LIMIT = 7 * 2**20
 
 

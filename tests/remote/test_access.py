@@ -217,7 +217,7 @@ def test_the_example_request_reads_the_key_of_the_same_cluster(
 ) -> None:
     deployed.create("aws")
     deployed.write_state("aws", {"application_url": url}, CASES["aws"][2])
-    demo = EXAMPLES.parents[1] / "applications/demo"
+    demo = EXAMPLES.parents[1] / "apps/demo"
     files = [str(demo / name) for name in ("demo-hello-1.0.0.jar", "blueprint.toml")]
     assert run(["app", "deploy", *files, "--cluster", "shop"]) == 0
     assert f'$(aether-infra key --cluster shop)" {reachable}/hello/name' in capsys.readouterr().out

@@ -35,7 +35,7 @@ def add_database_dependency(pom: Path) -> None:
 
 def write_files(directory: Path) -> None:
     """Write the demo with the page's dependency, and each block that begins with a comment with its path."""
-    shutil.copytree(ROOT / "applications/demo", directory / "demo", ignore=shutil.ignore_patterns("target"))
+    shutil.copytree(ROOT / "apps/demo", directory / "demo", ignore=shutil.ignore_patterns("target"))
     add_database_dependency(directory / "demo/pom.xml")
     for block in blocks(PAGE, r"\w+"):
         if named := re.match(r"(?:#|--|//) (\S+)\n", block):

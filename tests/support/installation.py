@@ -32,7 +32,7 @@ def read_commands(page: Path, containing: str) -> str:
 
 def create_repository(directory: Path) -> Path:
     """Create a Git repository with this project, including its uncommitted changes."""
-    for name in ("applications", "apps", "constructs", "docs", "images", "tools"):
+    for name in ("apps", "constructs", "docs", "images", "policies", "tools"):
         shutil.copytree(ROOT / name, directory / name, ignore=shutil.ignore_patterns("__pycache__", "_build"))
     for name in (
         ".gitignore",

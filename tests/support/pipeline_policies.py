@@ -98,7 +98,7 @@ def _name_s3_call(method: str, key: str, query: str) -> str:
 
 def read_policy(role: str) -> list[dict[str, Any]]:
     """The statements of the policy for `plan` or `deploy`, or of a further one, such as `domain`."""
-    return list(json.loads((ROOT / f"tools/aws-{role}-policy.json").read_bytes())["Statement"])
+    return list(json.loads((ROOT / f"policies/aws-{role}-policy.json").read_bytes())["Statement"])
 
 
 def find_denied(role: str, calls: Iterable[str], further: Iterable[str] = ()) -> set[str]:

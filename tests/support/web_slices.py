@@ -31,7 +31,7 @@ def run(command: str, directory: Path) -> None:
 
 def build_project(name: str, directory: Path, files: Mapping[str, str]) -> list[Path]:
     """Build sources with the demo's POM, and return the JARs of the slices."""
-    pom = (ROOT / "applications/demo/pom.xml").read_text("utf-8").replace(">demo<", f">{name}<")
+    pom = (ROOT / "apps/demo/pom.xml").read_text("utf-8").replace(">demo<", f">{name}<")
     for path, text in {"pom.xml": pom, **files}.items():
         (directory / path).parent.mkdir(parents=True, exist_ok=True)
         (directory / path).write_text(text, "utf-8")
@@ -51,7 +51,7 @@ def build_shop(directory: Path) -> list[Path]:
 
 def build_webhook(directory: Path) -> Path:
     """Follow the manual."""
-    shutil.copytree(ROOT / "applications/demo", directory / "demo", ignore=shutil.ignore_patterns("target"))
+    shutil.copytree(ROOT / "apps/demo", directory / "demo", ignore=shutil.ignore_patterns("target"))
     (directory / "demo/src/main/resources/demo/routes.toml").unlink()
     page = PAGE.read_text("utf-8")
     [(source, path)] = re.findall(r"(?s)```java\n(// (\S+)\n.*?)```", page)

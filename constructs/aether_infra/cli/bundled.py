@@ -17,13 +17,12 @@ REFERENCE_FILES: Final = (
     "docs/**/*.md",
     "apps/*_stack.py",
     "apps/examples/*.toml",
-    "tools/*-policy.json",
-    "tools/checkov.yaml",
+    "policies/*",
     "images/node-image/*",
 )
 NODE_IMAGE: Final = ROOT / "images/node-image"
 """The build context of the patched image."""
-DEMO: Final = ROOT / "applications/demo"
+DEMO: Final = ROOT / "apps/demo"
 DEMO_APPLICATION: Final = ("demo-hello-1.0.0.jar", "blueprint.toml")
 """The demo's built files, which can be deployed without Java or Maven."""
 

@@ -1,4 +1,4 @@
-"""checkov scans the synthesized production examples, and fails exactly the checks that `tools/checkov.yaml` skips."""
+"""checkov scans the synthesized production examples, and fails exactly the checks that `policies/checkov.yaml` skips."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def test_production_examples_fail_only_the_documented_checks(tmp_path: Path) -> 
         names = synthesize([config], output / example.stem)
         stacks |= {f"/{example.stem}/stacks/{name}" for name in names}
     # Run the skipped checks too, so that an entry that is no longer needed fails this test.
-    settings, _, skipped = (ROOT / "tools/checkov.yaml").read_text("utf-8").partition("\nskip-check:")
+    settings, _, skipped = (ROOT / "policies/checkov.yaml").read_text("utf-8").partition("\nskip-check:")
     (tmp_path / "checkov.yaml").write_text(settings, "utf-8")
     command = [CHECKOV, "--config-file", "checkov.yaml", "--directory", output, "--output", "json"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=800)

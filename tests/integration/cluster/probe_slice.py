@@ -9,7 +9,7 @@ import zipfile
 from hashlib import shake_128
 from pathlib import Path
 
-DEMO = Path(__file__).parents[3] / "applications/demo"
+DEMO = Path(__file__).parents[3] / "apps/demo"
 DEMO_JAR = "demo-hello-1.0.0.jar"
 MANIFEST = "META-INF/MANIFEST.MF"
 SLICES = Path(__file__).with_name("slices")

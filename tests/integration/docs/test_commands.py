@@ -53,9 +53,8 @@ def test_commands_work(page: Path, tmp_path: Path, synthesize: Callable[[Path], 
             AETHER_INFRA if name == "aether-infra" else FAKE_EXECUTABLE, encoding="utf-8"
         )
         (bin_directory / name).chmod(0o755)
-    for name in ("apps", "applications"):
-        shutil.copytree(ROOT / name, project / name, ignore=shutil.ignore_patterns("target"))
-    shutil.copytree(project / "applications/demo", project / "demo")  # as `init --demo` does
+    shutil.copytree(ROOT / "apps", project / "apps", ignore=shutil.ignore_patterns("target"))
+    shutil.copytree(project / "apps/demo", project / "demo")  # as `init --demo` does
     shutil.copy(project / f"apps/examples/{example(page)}.toml", project / "aether.toml")
     (project / "clusters").mkdir()
     shutil.copy(project / "aether.toml", project / "clusters")

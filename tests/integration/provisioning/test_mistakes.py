@@ -33,7 +33,7 @@ from aether_infra.provisioning.terraform import run_terraform
 from aether_infra.remote.tunnels import Tunnels
 
 pytestmark = pytest.mark.timeout(4500)
-DEMO = Path(__file__).parents[3] / "applications/demo"
+DEMO = Path(__file__).parents[3] / "apps/demo"
 COMMANDS = {
     "deploy": ["deploy", "--yes"],
     "restart": ["restart", "NODE"],

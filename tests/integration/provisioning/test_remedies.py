@@ -131,7 +131,7 @@ def destructive_changes(operator: Operator) -> None:
 @reaches("repairs_needed", "jar_sizes_unknown")
 def large_jar_without_the_repairs(operator: Operator) -> None:
     aether = operator.aether
-    demo = ROOT / "applications/demo"
+    demo = ROOT / "apps/demo"
     with patch.object(aether, "storage", "ok"):
         assert operator.cli(f"app deploy {demo}/blueprint.toml {demo}/demo-hello-1.0.0.jar") == 0
         aether.jars["com.example:demo-hello:1.0.0"] = bytes(7 * 2**20)

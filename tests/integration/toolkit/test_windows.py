@@ -137,7 +137,7 @@ def test_export_differs_only_in_the_path_of_the_state(windows, run, run_terrafor
 
 
 def test_an_application_has_the_same_checksums(windows, run_python, tmp_path):
-    shutil.copytree(ROOT / "applications/demo", tmp_path, dirs_exist_ok=True)
+    shutil.copytree(ROOT / "apps/demo", tmp_path, dirs_exist_ok=True)
     on_linux = run_python(PRINT_CHECKSUMS)
     blueprint = tmp_path / "blueprint.toml"
     blueprint.write_bytes(blueprint.read_bytes().replace(b"\n", b"\r\n"))  # as Git for Windows checks it out

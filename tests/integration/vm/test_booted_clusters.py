@@ -32,7 +32,7 @@ pytestmark = [
 ]
 
 NODE_IDS = ("node-1", "node-2", "node-3")
-DEMO = [ROOT / "applications/demo" / name for name in ("demo-hello-1.0.0.jar", "blueprint.toml")]
+DEMO = [ROOT / "apps/demo" / name for name in ("demo-hello-1.0.0.jar", "blueprint.toml")]
 
 
 @define

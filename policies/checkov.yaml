@@ -1,4 +1,4 @@
-# Scan the synthesized stacks: checkov --config-file tools/checkov.yaml --directory cdktf.out
+# Scan the synthesized stacks: checkov --config-file policies/checkov.yaml --directory cdktf.out
 #
 # The production examples, and the buckets of the VMs' bundles, pass every check except those below.
 # You need only the sections for your platform.
