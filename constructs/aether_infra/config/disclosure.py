@@ -1,7 +1,7 @@
 """Decides which values a report may show.
 
-`secret_detection.py` rejects what is certainly a secret. A report is pasted into pull requests and build logs, so it also hides
-whatever may be one.
+`secret_detection.py` rejects what is certainly a secret. A report is pasted into pull requests and build logs, so it
+also hides whatever may be one.
 """
 
 from __future__ import annotations

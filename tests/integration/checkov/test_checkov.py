@@ -1,4 +1,4 @@
-"""checkov scans the synthesized production examples, and fails exactly the checks that `policies/checkov.yaml` skips."""
+"""checkov scans the production examples, and fails exactly the checks that `policies/checkov.yaml` skips."""
 
 from __future__ import annotations
 
