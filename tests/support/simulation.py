@@ -29,13 +29,13 @@ from supervisor_files import confine, load_functions
 from aether_infra.applications import (
     attempt,
     failover,
+    instance_control,
     lock,
-    rollout,
     session,
     strategies,
     transaction,
     unsaved,
-    workers,
+    worker_wait,
 )
 from aether_infra.applications.desired import Record
 from aether_infra.applications.repository import checksum
@@ -135,11 +135,11 @@ class Simulation:
             failover,
             strategies,
             lock,
-            rollout,
+            instance_control,
             session,
             transaction,
             unsaved,
-            workers,
+            worker_wait,
             worker_health,
             management_api,
         ):

@@ -7,6 +7,8 @@ import zipfile
 from collections.abc import Mapping
 from typing import Final
 
+CHUNK_BYTES: Final = 64 * 1024
+"""The size of the pieces in which Aether stores a JAR."""
 UNIX: Final = 3
 """The system that a ZIP entry names as its origin. The default depends on the platform."""
 

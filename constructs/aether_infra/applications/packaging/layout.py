@@ -24,8 +24,8 @@ from typing import Final
 from attrs import frozen
 
 from aether_infra.applications.jars import MANIFEST, ZIP_ERRORS, parse_manifest
+from aether_infra.applications.packing import CHUNK_BYTES
 
-CHUNK_BYTES: Final = 64 * 1024
 GROUP_BYTES: Final = 8 * CHUNK_BYTES
 """The mean size of a group. A gap has half a chunk on average, so the gaps add about 6 %."""
 MAX_FILES: Final = 0xFFFE
