@@ -214,6 +214,21 @@ def test_publish_fails_until_a_late_subscriber_has_started(club):
     assert club.list_receivers() == ["mailer", "review"]
 
 
+def test_publish_awaits_a_late_subscriber_that_the_previous_cli_does_not_announce(club):
+    assert club.deploy(LATE) == 0
+    club.stop("club:1.0.0", "club-")
+    applied = {"key": Key.APPLIED.full_name, "value": "replacing com.example:club:2.0.0"}
+    club.request("POST", "/api/config", json=applied)
+    slices = [f'[[slices]]\nartifact = "com.example:club-{each}:1.0.0"\ninstances = 1\n' for each in LATE]
+    for names in (slices[:2], slices[:3], slices):
+        club.request("POST", "/api/blueprint", content="".join(['id = "com.example:club:2.0.0"\n', *names]))
+        wait_for(lambda: [*club.read_states().values()].count("ACTIVE") == len(names) + 1, "the stage")  # noqa: B023
+        if names != slices:
+            club.expect_missing_subscriber()
+    assert club.list_receivers() == ["mailer", "review"]
+    club.stop("club:2.0.0", "club-")
+
+
 def test_a_slice_can_become_a_late_subscriber_under_the_same_coordinates(club):
     assert club.deploy({**LATE, "review": Part("1.0.0", "", calls="phrase")}) == 0
     assert club.list_receivers() == ["mailer"]

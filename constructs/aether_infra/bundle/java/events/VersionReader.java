@@ -33,12 +33,14 @@ final class VersionReader {
         if (!record.isEmpty()) {
             lastRecord = record;
         }
+        String applied = readKey(store, protocol.Protocol.KEY_APPLIED);
         if (record.isEmpty() && Files.exists(WORKER.resolve("record"))) {
             reader.addFromWorker();
         } else {
-            reader.addFromKeys(lastRecord, readKey(store, protocol.Protocol.KEY_APPLIED));
+            reader.addFromKeys(lastRecord, applied);
         }
         store.forEach(AppBlueprintKey.class, AppBlueprintValue.class, reader::addBlueprint);
+        reader.completeUnannounced(applied);
         return reader.versions.values();
     }
 
@@ -57,6 +59,23 @@ final class VersionReader {
         String[] words = applied.split(" ");
         for (int i = 2; i < words.length; i++) {
             add(words[1], Source.ANNOUNCEMENT).slices.add(words[i]);
+        }
+    }
+
+    /**
+     * The CLI of 0.14.0 names the version that it starts, but not its slices, and a blueprint omits those of later stages.
+     * Until that version is recorded, it therefore needs the subscribers of the version that it replaces.
+     */
+    private void completeUnannounced(String applied) {
+        String[] words = applied.split(" ");
+        Version starting = words.length == 2 ? versions.get(words[1]) : null;
+        if (starting == null || starting.source != Source.BLUEPRINT) {
+            return;
+        }
+        for (Version each : versions.values()) {
+            if (each.source == Source.RECORD && Version.nameOf(each.id).equals(Version.nameOf(starting.id))) {
+                starting.slices.addAll(each.slices);
+            }
         }
     }
 
