@@ -228,7 +228,8 @@ def compare_keys(recorded: Mapping[str, Any]) -> Iterator[str]:
 def find_default(path: str) -> Any:
     """The value of a key in a configuration that sets only the required keys."""
     _, cloud, *_ = path.split(".")
-    value = _smallest_config(cloud if cloud in CLOUDS else "aws")[path]
+    # Such a configuration lacks an optional table, such as that of a database.
+    value = _smallest_config(cloud if cloud in CLOUDS else "aws").get(path, KEYS[path].toml_default)
     return list(value) if isinstance(value, tuple) else value
 
 

@@ -23,6 +23,8 @@ ECR = "123456789012.dkr.ecr.eu-west-1.amazonaws.com"
 NOT_MARKED = {
     "_check_account": "the provider checks its own account",
     "_check_architecture": "constructs derive it from the instance type",
+    "_check_backups": "a Database rejects the same arguments",
+    "_check_database": "shares aws/database_settings.py",
     "_check_existing_roles": "a construct does not know its account",
     "_check_fargate": "shares aws/sizes.py",
     "_check_host_names": "shares aws/host_names.py",
