@@ -167,6 +167,8 @@ class Database(Component):
             secret_id=self.secret.id,
             secret_string_wo="${uuid()}",  # noqa: S106 - an expression
             secret_string_wo_version=1,
+            # If the database is removed, the deletion waits until no node needs the password to start.
+            lifecycle=TerraformResourceLifecycle(create_before_destroy=True),
         )
         return _StoredPassword(self, "stored-password", version)
 
