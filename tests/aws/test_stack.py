@@ -78,6 +78,7 @@ def test_only_these_connections_are_allowed(config: Path, synthesize: Any) -> No
         ("manager", "nodes", ports.management),
         ("manager", "nodes", loaded.app_http.port + 1),
         ("nodes", "data", 2049),
+        ("nodes", "database", 5432),
         ("manager", "manager", 2049),  # the journal
         ("control-plane", "nodes", None),
         ("nodes", "control-plane", 443),

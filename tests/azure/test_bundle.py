@@ -32,7 +32,7 @@ def read_parts() -> dict[str, str]:
 
 def test_the_bundle_fits_into_the_secrets_and_their_number_is_never_lowered() -> None:
     parts = read_parts()
-    assert parts.keys() >= {f"bundle-{number}" for number in range(1, 17)}
+    assert parts.keys() >= {f"bundle-{number}" for number in range(1, 21)}
     assert all(0 < len(each) <= 25_000 for each in parts.values()), "raise PARTS"
 
 

@@ -39,6 +39,7 @@ from aether_infra.aws.database_settings import PASSWORD_VARIABLE
 from aether_infra.aws.database_settings import PORT as DATABASE_PORT
 from aether_infra.aws.host_names import private_domain_name
 from aether_infra.aws.rotation import RDS_SECRET, ROTATION_HINT, USER_NAME
+from aether_infra.aws.table import DEFAULTS
 from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.checks import network as cidr_range
@@ -161,7 +162,7 @@ class AwsCluster(CloudCluster):
         database: Database | None = None,
         protect: bool = True,
         kms_key_arn: str | None = None,
-        alarms: bool = True,
+        alarms: bool = DEFAULTS.alarms,
         alarm_topic_arn: str | None = None,
         permissions_boundary_arn: str | None = None,
         role_path: str | None = None,

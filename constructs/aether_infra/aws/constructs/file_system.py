@@ -18,6 +18,7 @@ from aether_infra.aws.constructs.identity import Condition, Statement, policy_do
 from aether_infra.aws.constructs.ids import moved_from
 from aether_infra.aws.constructs.network import Network
 from aether_infra.aws.constructs.security_group import SecurityGroup, find_group_problems
+from aether_infra.aws.table import DEFAULTS
 from aether_infra.terraform.argument_checks import reject
 from aether_infra.terraform.component import Component, MetaArguments
 from aether_infra.terraform.protection import add_protection
@@ -55,7 +56,7 @@ class FileSystem(Component):
         network: Network | ExistingNetwork,
         kms_key_arn: str | None = None,
         protect: bool = True,
-        backups: bool = True,
+        backups: bool = DEFAULTS.backups,
         require_iam: bool = True,
         security_group: str | None = None,
         **meta: Unpack[MetaArguments],

@@ -24,7 +24,7 @@ from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.strings import to_expression, to_token
 from aether_infra.terraform.tree import once_per_construct, stack_of
 
-PARTS: Final = 16
+PARTS: Final = 20
 """The number of secrets, each of which holds at most 25 KB. Never lower it: deleting a secret deletes the earlier
 versions, which older VMs name."""
 
