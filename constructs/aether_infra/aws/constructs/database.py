@@ -34,7 +34,7 @@ from aether_infra.aws.database_settings import (
     read_root_certificates,
 )
 from aether_infra.aws.limits import MIN_ZONES
-from aether_infra.aws.table import DEFAULTS
+from aether_infra.aws.table import DEFAULTS as AWS_DEFAULTS
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.terraform.argument_checks import find_key_problems, find_references, reject
 from aether_infra.terraform.component import Component, MetaArguments, provider_of
@@ -90,7 +90,7 @@ class Database(Component):
         instance_class: str = DEFAULTS.instance_class,
         standby: bool = DEFAULTS.standby,
         version: int = DEFAULTS.version,
-        backups: bool = DEFAULTS.backups,
+        backups: bool = AWS_DEFAULTS.backups,
         protect: bool = True,
         kms_key_arn: str | None = None,
         security_group: str | None = None,
