@@ -120,7 +120,7 @@ def project(deployed: Deployment, monkeypatch: pytest.MonkeyPatch) -> Deployment
     terraform_cli.install(deployed.bin)
     state_file(INFRASTRUCTURE).unlink()
     monkeypatch.setenv("FAKE_TERRAFORM_DATA", json.dumps(DATA))
-    for module in ("cli.deploy", "provisioning.destroy"):
+    for module in ("cli.deploy", "provisioning.destroy_stacks"):
         monkeypatch.setattr(f"aether_infra.{module}.synthesize", write_stacks)
     monkeypatch.setattr("aether_infra.provisioning.outcome.SETTLE_SECONDS", 0)
     monkeypatch.setattr("aether_infra.provisioning.outcome.CAPACITY_SECONDS", 0)

@@ -60,7 +60,7 @@ def test_an_unknown_or_ambiguous_name_exits_with_2(name, message, capsys):
 
 def test_every_page_that_a_message_names_exists():
     cited = {name for text in SOURCES.values() for name in re.findall(r"`aether-infra docs ([^` ]+)`", text)}
-    assert "image" in cited
+    assert "authentication" in cited
     files = list_reference_files()
     for name in {name.format(cloud=cloud) for name in cited for cloud in CLOUDS}:
         assert find(name, files).endswith((".md", "apps/shop_stack.py"))

@@ -98,6 +98,7 @@ def test_standalone_workers_exist_only_for_the_strategy_that_they_implement():
 
 
 def test_no_script_spells_out_a_name():
-    spelled_out = r'aether-infra\\?\.|infra\\?\.aether|(?:override|core_key|core_row) "?[a-z]'
+    """A Java property has the same prefix as the keys, but is none."""
+    spelled_out = r'(?<!-D)aether-infra\\?\.|infra\\?\.aether|(?:override|core_key|core_row) "?[a-z]'
     written = {path: text for path, text in read_sources().items() if not path.startswith("generated/")}
     assert not [path for path, text in written.items() if re.search(spelled_out, strip_comments(text))]
