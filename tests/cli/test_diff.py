@@ -290,8 +290,9 @@ def test_a_teams_variables_and_modules_are_compared(
         path.write_text(json.dumps(document), "utf-8")
     assert run(["diff", "out-1"]) == 2
     assert "aether-infra diff out-1 NEW_DIRECTORY" in capsys.readouterr().err
-    assert run(["diff", "out-1", "out-2", "--check"]) == 0
+    assert run(["diff", "out-1", "out-2", "--check"]) == 3
     output = capsys.readouterr().out
+    assert "DANGER (data): aws_db_instance.a is replaced" in output
     assert "aws_db_instance.a: username, identifier: shop-1 → shop-2\n" in output
     assert "module.queue is changed" in output
     assert "hush" not in output
