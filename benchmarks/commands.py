@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import os
-import re
 import shlex
 import subprocess
 import sys
@@ -77,19 +76,20 @@ def render_config(name: str, entries: int) -> str:
     return tomli_w.dumps({"cluster": {"name": name}, "messaging": topics, "cloud": cloud})
 
 
-def write_application(directory: Path, number: int) -> list[str]:
+def write_application(directory: Path, number: int) -> Path:
     """Copy the demo under another name and route. Names of the same length keep its classes valid."""
 
     def rename(content: bytes) -> bytes:
         return content.replace(b"demo", b"app%d" % number).replace(b"/hello", b"/path%d" % number)
 
     jar, blueprint = (DEMO / name for name in DEMO_APPLICATION)
-    names = [f"app{number}.jar", f"app{number}.toml"]
-    with zipfile.ZipFile(jar) as source, zipfile.ZipFile(directory / names[0], "w") as copy:
+    target = directory / f"app{number}"
+    target.mkdir(exist_ok=True)
+    with zipfile.ZipFile(jar) as source, zipfile.ZipFile(target / "hello.jar", "w") as copy:
         for name in source.namelist():
             copy.writestr(rename(name.encode()).decode(), rename(source.read(name)))
-    (directory / names[1]).write_bytes(rename(blueprint.read_bytes()))
-    return names
+    (target / blueprint.name).write_bytes(rename(blueprint.read_bytes()))
+    return target
 
 
 def write_project(directory: Path, size: int) -> None:
@@ -121,14 +121,13 @@ def time_command(command: str, directory: Path) -> float:
 
 def time_dev(directory: Path, size: int) -> float:
     """The seconds until `dev` says that all applications run."""
-    files = [name for number in range(size) for name in write_application(directory, number)]
+    applications = [write_application(directory, number) for number in range(size)]
+    files = [str(file) for each in applications for file in each.iterdir()]
     command = ["timeout", str(TIMEOUT_SECONDS), "aether-infra", "dev", *files]
     start = time.perf_counter()
     with subprocess.Popen(command, cwd=directory, stdout=subprocess.PIPE, text=True) as process:
-        running = 0
         for line in process.stdout or ():
-            running += bool(re.search(r" runs at http", line))
-            if running == size:
+            if line.startswith("Ready"):
                 seconds = time.perf_counter() - start
                 process.terminate()
                 return seconds
