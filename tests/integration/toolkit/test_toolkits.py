@@ -169,7 +169,7 @@ FLEET = """
 from aether_infra.stacks import cdktf_app
 from aether_infra.clouds import load_config_text
 from aether_infra.synth import render_stacks
-app.count_processors, app.MIN_CLUSTERS = lambda: 2, 1
+cdktf_app.count_processors, cdktf_app.MIN_CLUSTERS = lambda: 2, 1
 stacks = render_stacks([load_config_text(f"cluster.name = '{name}'\\n[cloud.aws]") for name in ("one", "two")])
 print(*[stack["//"]["metadata"]["version"][:4] for stack in stacks.values()])
 """

@@ -16,9 +16,9 @@
 # /tmp/reform          exists if the other core nodes restart too
 # /tmp/lacked-instance exists if the previous process lacked an instance, which means that a restart has been tried
 #
-# Reads: API_DIALECT API_DRAIN FAST_INTERVAL INTERVAL_SECONDS NODE_ID START_SECONDS WRITE_TIMEOUT action can_write
-#   connections core has_joined inactive is_complete lacks_link leader leaderless_seconds live_peers locks members
-#   observed_at reason runs_all should_serve snapshot state state_since
+# Reads: API_DIALECT API_DRAIN DRAIN_CHECKS FAST_INTERVAL INTERVAL_SECONDS NODE_ID START_SECONDS WRITE_TIMEOUT action
+#   can_write connections core has_joined idle_seconds inactive is_complete is_suspended lacks_link leader
+#   leaderless_seconds live_peers locks members observed_at reason runs_all should_serve snapshot state state_since
 # Sets: api can_repair can_write has_joined has_quorum idle_seconds is_complete is_cut_off is_deaf is_quorum_lost
 #   is_ready leader leaderless_seconds members next_size observed_at runs_all state state_seconds state_since
 #   stuck_seconds uptime
@@ -51,6 +51,13 @@ relieve_dead_leader() {
             admin_request "$(route "$API_DRAIN" "$id")" -T "$WRITE_TIMEOUT" -t 1 --post-data '' >/dev/null
         fi
     done
+}
+# Returns 0 if the node should accept requests. They keep arriving until the load balancer notices that the node has
+# left. A voter that only lacks one application may get them for longer: see `must_stay_ready`.
+can_respond() {
+    if [ "$should_serve" = yes ]; then return; fi
+    [ "$has_joined" = yes ] && [ "$state" != dead ] && [ "$is_suspended" != yes ] || return
+    is_voting_member || { [ ! -e /tmp/rejecting ] && [ "$idle_seconds" -lt $(((DRAIN_CHECKS + 1) * INTERVAL_SECONDS)) ]; }
 }
 act() { # on the last decision
     case $action in
