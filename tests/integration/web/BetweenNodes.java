@@ -51,7 +51,10 @@ public final class BetweenNodes {
     private SliceInvoker invoker;
     private HttpForwarder forwarder;
 
-    void main() {
+    void main() throws ReflectiveOperationException {
+        respond("valid_header", "Location", "/items/7");
+        respond("line_break", "Location", "/items\r\nSet-Cookie: a=b");
+        respond("invalid_name", "New Location", "/items");
         call("matched", new ItemNotFound("no such item"));
         call("chosen", HttpStatus.CONFLICT.with("the name is taken"));
         call("unmatched", new Broken("confidential"));
@@ -63,6 +66,15 @@ public final class BetweenNodes {
             }
         }
         System.exit(0);
+    }
+
+    /** Prints the status and the headers that remain of a hand-written router's response. */
+    private static void respond(String name, String header, String value) throws ReflectiveOperationException {
+        SliceRouter router = _ -> Promise.success(new HttpResponseData(302, Map.of(header, value), new byte[0]));
+        var guard = Class.forName("repairs.web.Errors").getDeclaredMethod("guard", SliceRouter.class);
+        guard.setAccessible(true);
+        var response = ((SliceRouter) guard.invoke(null, router)).handle(request("GET")).await().unwrap();
+        System.out.println("RESULT " + name + " " + response.statusCode() + " " + response.headers().keySet());
     }
 
     private void call(String name, Cause error) {

@@ -43,6 +43,11 @@ def test_an_error_from_another_node_keeps_its_status_and_message(results, is_rep
         assert read("chosen")[0] == 500
 
 
+def test_a_response_with_a_header_that_netty_rejects_becomes_500(results):
+    assert results["valid_header"] == "302 [Location]"
+    assert results["line_break"] == results["invalid_name"] == "500 [Content-Type]"
+
+
 def test_a_forwarded_post_is_repeated_only_if_it_was_declined(results, is_repaired):
     repeated = "sent 2, answered"
     for method in ("GET", "POST", "PATCH"):

@@ -2,6 +2,7 @@ package repairs.web;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.netty.handler.codec.http.HttpHeaderValidationUtil;
 import io.netty.handler.codec.http.HttpResponseStatus;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -84,7 +85,22 @@ public final class Errors {
         if (result instanceof Result.Failure<?> failure) {
             return reveal(failure.cause());
         }
-        return result.unwrap() != null ? result.unwrap() : reveal(Causes.cause("The router returned no response"));
+        HttpResponseData response = result.unwrap();
+        if (response == null) {
+            return reveal(Causes.cause("The router returned no response"));
+        }
+        return hasValidHeaders(response) ? response : reveal(Causes.cause("A header of the response has an invalid character, such as a line break"));
+    }
+
+    /** Netty throws an exception for an invalid header, which would leave the request without a response. */
+    private static boolean hasValidHeaders(HttpResponseData response) {
+        for (var header : response.headers().entrySet()) {
+            String name = header.getKey();
+            if (name.isEmpty() || HttpHeaderValidationUtil.validateToken(name) >= 0 || HttpHeaderValidationUtil.validateValidHeaderValue(header.getValue()) >= 0) {
+                return false;
+            }
+        }
+        return true;
     }
 
     private static HttpResponseData reveal(Cause cause) {
