@@ -211,9 +211,19 @@ def test_a_worker_accepts_only_the_jar_with_the_recorded_checksum(worker, conten
     assert worker(commands) == saved
 
 
-@pytest.mark.parametrize(("status", "result"), [(8, "0"), (4, "1")], ids=["not found", "no response"])
-def test_a_library_is_left_out_only_if_the_core_nodes_lack_it(worker, status, result):
-    commands = f"""mkdir "$WORKER/jars"; get() {{ return {status}; }}
+@pytest.mark.parametrize(
+    ("exit_code", "for_node_key", "for_operator_key", "result"),
+    [(8, 404, 0, "0"), (8, 403, 404, "0"), (8, 403, 403, "1"), (8, 500, 404, "1"), (4, 404, 404, "1")],
+    ids=["not found", "another secret", "denied", "a failure", "no response"],
+)
+def test_a_library_is_left_out_only_if_the_core_nodes_lack_it(
+    worker, exit_code, for_node_key, for_operator_key, result
+):
+    commands = f"""mkdir "$WORKER/jars"; get() {{ return {exit_code}; }}
+        request() {{
+            case $WGETRC in *-operator) code={for_operator_key} ;; *) code={for_node_key} ;; esac
+            echo "  HTTP/1.1 $code Reason" >&2
+        }}
         print_dependencies() {{ printf '[shared]\\ng:json:1.0.0'; }}; download_libraries g:slice:1; echo $?"""
     assert worker(commands) == result
 

@@ -4,8 +4,9 @@
 #     ARTIFACT-SHA1         a JAR
 #     ARTIFACT.libraries    lists the libraries found for a slice from another tool, because the record lacks them
 #
-# Reads: ADMIN_REQUEST_TIMEOUT CORE_MAX DOWNLOAD HTTP_ERROR KEY_DESIRED NODE_SETTINGS SUPERVISOR WORKER artifact jar
-#   line pruned_checksums record sha1 stage voter_hosts worker_rank
+# Reads: ADMIN_REQUEST_TIMEOUT CORE_MAX DOWNLOAD HTTP_ERROR KEY_DESIRED MANAGEMENT_PORT NODE_SETTINGS REQUEST_TIMEOUT
+#   SUPERVISOR WGET_KEY_FILE WORKER artifact jar line pruned_checksums record sha1 stage target_host voter_hosts
+#   worker_rank
 # Sets: artifact jar pruned_checksums sha1 stage
 
 # Each worker tries the core nodes in an order that depends on its rank, which spreads the load.
@@ -15,7 +16,20 @@ list_download_hosts() {
     shift $((worker_rank % CORE_MAX))
     echo "$*" | cut -d ' ' -f "1-$CORE_MAX"
 }
-# Returns 2 if a quorum of the core nodes responds with an HTTP error, and 1 for any other failure.
+# Whether a core node responds with 404. Any other error may pass, so it does not show that a JAR is missing.
+lacks_jar() { # host, artifact
+    choose_address "$1"
+    jar_url=http://$target_host:$MANAGEMENT_PORT/repository/$(jar_path "$2")
+    for key_file in "$WGET_KEY_FILE" "$WGET_KEY_FILE-operator"; do
+        case $(WGETRC=$key_file request "$REQUEST_TIMEOUT" -S "$jar_url" 2>&1 >/dev/null) in
+            *' 404 '*) return 0 ;;
+            *' 403 '*) ;; # The node accepts only the operator key: see `get`.
+            *) break ;;
+        esac
+    done
+    return 1
+}
+# Returns 2 if a quorum of the core nodes lacks the JAR, and 1 for any other failure.
 download_jar() { # artifact, checksum or -
     if [ -s "$WORKER/jars/$1-$2" ]; then return; fi
     denials=0
@@ -24,7 +38,7 @@ download_jar() { # artifact, checksum or -
             [ "$2" = - ] || [ "$2" = "$(compute_checksum "$DOWNLOAD")" ] || continue
             mv "$DOWNLOAD" "$WORKER/jars/$1-$2"
             return
-        elif [ $? = "$HTTP_ERROR" ]; then
+        elif [ $? = "$HTTP_ERROR" ] && lacks_jar "$host" "$1"; then
             denials=$((denials + 1))
         fi
     done
