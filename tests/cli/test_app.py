@@ -19,10 +19,11 @@ from demo_types import rename_response
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aether_infra.applications import instance_control, responses, session, strategies
+from aether_infra.applications import instance_control, observed, responses, session, strategies
 from aether_infra.applications.desired import Entry, Record, Version
 from aether_infra.applications.jars import Resource, parse_manifest, read_slice
 from aether_infra.cli.main import run
+from aether_infra.errors import CommandError
 from aether_infra.remote.management_api import ApiError, ManagementApi
 
 DEMO = Path(__file__).parents[2] / "apps/demo"
@@ -109,6 +110,25 @@ def test_changed_jar_of_the_same_version_runs(nodes: Nodes, build: Callable[...,
     assert run(["app", "deploy", *build()]) == 0
     assert run(["app", "deploy", *build(word="Howdy")]) == 0
     assert nodes.greet() == "Howdy, you!"
+
+
+@pytest.mark.usefixtures("nodes")
+def test_the_result_names_the_users_version_if_the_instances_cannot_be_listed(build, capsys, monkeypatch):
+    assert run(["app", "deploy", *build()]) == 0
+    describe = observed.describe
+
+    def fail_for_the_result(api, record, core_nodes):
+        if core_nodes > 1:  # The earlier steps ask for only one instance.
+            raise CommandError("no response")
+        return describe(api, record, core_nodes)
+
+    monkeypatch.setattr(observed, "describe", fail_for_the_result)
+    capsys.readouterr()
+    assert run(["app", "deploy", *build(word="Howdy"), "--json"]) == 0
+    output = capsys.readouterr()
+    assert "its instances cannot be listed" in output.err
+    assert "demo-hello:1.0.0" in output.out
+    assert "-aether-infra-" not in output.out
 
 
 def test_failed_version_is_rolled_back(
