@@ -166,7 +166,7 @@ def test_the_renewals_end_before_the_lock_is_released(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A later renewal would create the key again."""
-    monkeypatch.setattr(lock, "RELEASE_SECONDS", 60)
+    monkeypatch.setattr(lock, "UNLOCK_SECONDS", 60)
     others = {*threading.enumerate()}
     with lock.ApplicationLock(cluster.connect()):
         [renewal] = {*threading.enumerate()} - others

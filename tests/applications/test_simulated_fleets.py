@@ -159,7 +159,7 @@ def test_a_repeated_renewal_of_the_released_lock_is_deleted_again(simulation):
     config = simulation.cluster.config
     config |= {"aether-infra.desired": "2", f"{WORKER_KEY}a": "- serving 1;;;"}
     config |= {f"aether-infra.lock.{each}": "hold 1 30" for each in ("own", "other")}
-    wait_for_workers(simulation.connect("node-1"), 3, released_lock="lock.own")
+    wait_for_workers(simulation.connect("node-1"), 3, finished_lock="lock.own")
     assert [key for key in config if ".lock." in key] == ["aether-infra.lock.other"]
 
 

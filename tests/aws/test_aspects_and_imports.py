@@ -10,7 +10,7 @@ from cdktf import Aspects, IAspect
 from cdktf_cdktf_provider_aws.provider import AwsProviderDefaultTags
 
 from aether_infra import aws
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 
 
 @jsii.implements(IAspect)

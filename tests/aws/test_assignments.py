@@ -9,7 +9,7 @@ from cdktf import App, TerraformStack
 
 from aether_infra import AetherCluster
 from aether_infra.aws import FargateCluster, LoadBalancer, Network, NodeAccess, Statement
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 
 pytestmark = pytest.mark.further
 

@@ -13,7 +13,7 @@ from synthesis import synthesized_directories, synthesized_stacks
 
 from aether_infra import aws
 from aether_infra.clouds import load_config_text
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.errors import ConfigError
 from aether_infra.review.predict import predict_plans
 from configs import ROOT, with_workers

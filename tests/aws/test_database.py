@@ -21,7 +21,7 @@ from aether_infra.aws.config import AwsConfig
 from aether_infra.aws.database_settings import POOL, read_root_certificates
 from aether_infra.aws.regions import REGIONS
 from aether_infra.clouds import SECTIONS, load_config_text
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.config.show import show_values
 from aether_infra.errors import ConfigError
 from aether_infra.review.losses import review_plan

@@ -17,7 +17,7 @@ from team_stacks import list_blocks
 
 from aether_infra import AetherCluster, aws
 from aether_infra.clouds import load_config_text
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.errors import UsageError
 from aether_infra.review.changes import review_change
 from aether_infra.synth import render_stacks

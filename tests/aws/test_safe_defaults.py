@@ -22,8 +22,8 @@ from aether_infra import aws
 from aether_infra.aws.constructs.security_group import ExistingSecurityGroup
 from aether_infra.cli.main import run
 from aether_infra.clouds import load_config_text
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.cluster.networks import NOBODY
-from aether_infra.cluster.releases import DEFAULT_IMAGE
 from aether_infra.errors import ConfigError
 
 CERTIFICATE = "arn:aws:acm:us-west-2:222222222222:certificate/a"

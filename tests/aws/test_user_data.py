@@ -14,9 +14,9 @@ from stack_order import find_dependencies
 
 from aether_infra.aws import Ec2Cluster, user_data
 from aether_infra.clouds import load_config_text
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.machine import update_script
-from aether_infra.cluster.releases import DEFAULT_IMAGE
 from aether_infra.errors import ConfigError
 from configs import with_workers
 

@@ -23,8 +23,8 @@ from aether_infra.cli import app, app_backup
 from aether_infra.cli.connection_options import Connection
 from aether_infra.cli.main import run
 from aether_infra.clouds import load_config
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE
 from aether_infra.cluster.jvm_report import format_repaired
-from aether_infra.cluster.releases import DEFAULT_RELEASE
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.management_api import ManagementApi
 

@@ -14,7 +14,7 @@ import pytest
 from aether_infra.cli import init
 from aether_infra.cli.main import run
 from aether_infra.clouds import load_config
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 
 OUTPUT_ENTRIES = "cdktf.out/** !cdktf.out/**/ !cdktf.out/stacks/*/.terraform.lock.hcl"
 

@@ -20,7 +20,7 @@ from docker_cli import PASSWORD, Docker, describe_image
 from aether_infra import load_config
 from aether_infra.cli.main import run
 from aether_infra.clouds import CLOUDS, SECTIONS
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 
 ECR = "123456789012.dkr.ecr.eu-west-1.amazonaws.com"
 """It is in another region than the cluster, as an existing repository can be."""

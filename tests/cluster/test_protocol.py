@@ -16,9 +16,9 @@ from aether_infra.applications.desired import NodeReport, SharedState, Updates, 
 from aether_infra.applications.lock import lifetime_of
 from aether_infra.applications.strategies import InPlace, choose_strategy
 from aether_infra.bundle.variables import describe_api
+from aether_infra.cluster.aether_versions import RELEASES, explain_no_workers
 from aether_infra.cluster.dialects import ALPHA, RC4, Bug
 from aether_infra.cluster.protocol import updates_in_place
-from aether_infra.cluster.releases import RELEASES, explain_no_workers
 from aether_infra.cluster.scripts import strip_comments
 
 NODE = """get() { printf %s "$given_keys"; }

@@ -8,8 +8,8 @@ import tomllib
 import pytest
 from cdktf import App, TerraformStack, TerraformVariable, Testing
 
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE, RELEASES
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.releases import DEFAULT_IMAGE, RELEASES
 from aether_infra.cluster.request_limit import LIMIT_VARIABLE, TIMEOUT_VARIABLE
 from aether_infra.kubernetes import AetherWorkload
 
@@ -42,6 +42,11 @@ def test_java_gets_the_limit_and_its_timeout(shell, settings, properties):
 def test_a_cluster_rejects_an_invalid_limit(limit):
     with pytest.raises(ValueError, match="max_concurrent_requests must be an integer from 1 to 5000"):
         AetherCluster(name="shop", max_concurrent_requests=limit)
+
+
+def test_none_does_not_turn_the_repairs_off():
+    with pytest.raises(TypeError, match="'repairs' must be"):
+        AetherCluster(name="shop", repairs=None)
 
 
 def test_the_argument_needs_a_known_number_and_the_repairs():

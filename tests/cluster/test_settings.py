@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
+from aether_infra.cluster.aether_versions import RELEASES, find_release, release_of_image
 from aether_infra.cluster.cluster import AetherCluster, spread
 from aether_infra.cluster.memory import heap_for_memory, memory_for_heap
 from aether_infra.cluster.names import resource_name
 from aether_infra.cluster.ports import Ports
-from aether_infra.cluster.releases import RELEASES, find_release, release_of_image
 from aether_infra.config.java_options import check_java_options
 
 

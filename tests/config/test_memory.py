@@ -7,8 +7,8 @@ from cdktf import App, TerraformStack
 
 from aether_infra.aws import FargateCluster
 from aether_infra.clouds import load_config_text
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.cluster.memory import heap_for_memory, memory_for_heap
-from aether_infra.cluster.releases import DEFAULT_IMAGE
 
 
 def test_a_default_heap_may_fill_up() -> None:

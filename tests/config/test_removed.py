@@ -9,8 +9,8 @@ from cdktf import App
 from team_stacks import TeamStack
 
 from aether_infra.clouds import load_config_text
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.releases import DEFAULT_IMAGE
 from aether_infra.errors import ConfigError
 
 AETHER_0_8 = "ghcr.io/siy/aether-node:0.8.1"

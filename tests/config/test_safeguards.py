@@ -10,8 +10,8 @@ from team_stacks import TeamStack
 
 from aether_infra.cli.main import run
 from aether_infra.clouds import load_config_text
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.cluster.networks import ANYWHERE, NOBODY
-from aether_infra.cluster.releases import DEFAULT_IMAGE
 from aether_infra.errors import ConfigError
 
 DOMAIN = 'cloud.domain = "shop.acme.io"'

@@ -35,7 +35,7 @@ def published(tmp_path, monkeypatch):
     with serve_on_loopback(
         lambda _method, path, *_: (200, files[path]) if path in files else (404, {})
     ) as url:
-        monkeypatch.setattr(downloads, "RELEASE_URL", url)
+        monkeypatch.setattr(downloads, "DOWNLOADS_URL", url)
         monkeypatch.setattr(downloads, "DRIVER_URL", f"{url}/driver.jar")
         monkeypatch.setattr(downloads, "DRIVER_SHA256", sha256(DRIVER).hexdigest())
         monkeypatch.setattr(downloads, "PROGRESS_MIB", 1)
@@ -112,7 +112,7 @@ def test_a_dropped_connection_is_not_blamed_on_the_checksum(rest, tmp_path, monk
 
 @pytest.mark.usefixtures("published")
 def test_an_unreachable_server_and_an_unwritable_cache_are_told_apart(tmp_path, monkeypatch):
-    monkeypatch.setattr(downloads, "RELEASE_URL", (tmp_path / "nothing").as_uri())
+    monkeypatch.setattr(downloads, "DOWNLOADS_URL", (tmp_path / "nothing").as_uri())
     with pytest.raises(CommandError, match="cannot download"):
         find_node_jar()
     (tmp_path / "file").touch()

@@ -14,7 +14,7 @@ import tomli_w
 from doc_pages import PAGES, ROOT, STACKS, blocks, example, merge
 
 from aether_infra.clouds import CLOUDS, SECTIONS
-from aether_infra.cluster.releases import DEFAULT_IMAGE, DEFAULT_RELEASE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE, DEFAULT_RELEASE
 from aether_infra.config.load import load_text
 
 PACKAGES = ["aether_infra", *(f"aether_infra.{cloud}" for cloud in CLOUDS)]

@@ -12,7 +12,7 @@ import httpx
 import pytest
 from virtual_time import run
 
-from aether_infra.cluster.releases import DEFAULT_RELEASE
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE
 from aether_infra.manager.aether import AetherClient, Health
 from aether_infra.manager.cloud_interface import Node
 

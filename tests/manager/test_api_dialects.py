@@ -11,8 +11,8 @@ import pytest
 from current_aether import Api
 from virtual_time import run
 
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE, RELEASES, Release
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.releases import DEFAULT_RELEASE, RELEASES, Release
 from aether_infra.manager.aether import AetherClient, Health
 from aether_infra.manager.assembly import RuntimeManager, create_manager
 from aether_infra.manager.cloud_interface import NodeSpec

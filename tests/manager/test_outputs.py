@@ -12,7 +12,7 @@ from unittest.mock import Mock
 import pytest
 
 from aether_infra.cli import serve
-from aether_infra.cluster.releases import DEFAULT_RELEASE
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE
 from aether_infra.errors import MissingExtraError
 from aether_infra.manager.assembly import create_manager
 from aether_infra.manager.cloud_interface import read_settings

@@ -7,9 +7,9 @@ from random import Random
 import pytest
 from attrs import define, field
 
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.quorum import blocking_nodes
-from aether_infra.cluster.releases import DEFAULT_RELEASE
 from aether_infra.operations import node_health
 from aether_infra.operations.node_health import Observation, Verdicts
 from aether_infra.remote.deployment import DeployedCluster

@@ -18,9 +18,9 @@ from attrs import evolve
 from aether_infra.cli import key, restart
 from aether_infra.cli.main import run
 from aether_infra.cli.target_options import Target
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE, RELEASES
 from aether_infra.cluster.api_keys import API_KEY, API_KEYS, CLIENT_KEY, generated_values, parse_api_keys
 from aether_infra.cluster.dialects import ALPHA, RC3, RC4
-from aether_infra.cluster.releases import DEFAULT_RELEASE, RELEASES
 from aether_infra.errors import CommandError
 from aether_infra.operations import key_rotation, node_health, rolling_restart
 from aether_infra.operations.restart_lock import EXPIRY_SECONDS, LockRecord, Progress

@@ -16,7 +16,7 @@ from attrs import define, field
 from aether_infra.cli import restart, status
 from aether_infra.cli.main import run
 from aether_infra.cli.target_options import Target
-from aether_infra.cluster.releases import DEFAULT_RELEASE
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.inventory import PlatformNode
 from aether_infra.remote.routing import Routing

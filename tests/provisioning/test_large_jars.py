@@ -13,8 +13,8 @@ from application_api import Cluster
 
 from aether_infra.cli.main import run
 from aether_infra.clouds import load_config_text
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE, release_of_image
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.releases import DEFAULT_IMAGE, release_of_image
 from aether_infra.config.summary import SUMMARY_OUTPUT, Summary, summarize_nodes
 from aether_infra.errors import BlockedError
 from aether_infra.provisioning import large_jars

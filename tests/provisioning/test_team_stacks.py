@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from aether_infra.cluster.releases import RELEASES
+from aether_infra.cluster.aether_versions import RELEASES
 from aether_infra.provisioning import team_stacks
 
 

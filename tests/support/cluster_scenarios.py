@@ -13,8 +13,8 @@ from cdktf import App, TerraformStack, Testing
 from cpu_priority import PRIORITIZE
 from steps import AnyStep
 
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE, DEFAULT_RELEASE, find_release
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.releases import DEFAULT_IMAGE, DEFAULT_RELEASE, find_release
 
 RUNNERS = Path(__file__).parents[1] / "integration/cluster"
 NODE_JAR = os.environ.get("AETHER_NODE_JAR")

@@ -15,7 +15,7 @@ from local_database import HOST, create_certificate
 
 from aether_infra import AetherCluster, aws
 from aether_infra.aws.database_settings import read_root_certificates
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 
 PAGE = ROOT / "docs/how-to/production.md"
 REGION = "us-east-2"

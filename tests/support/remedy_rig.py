@@ -28,7 +28,7 @@ from real_terraform import TIMEOUT_SECONDS, find_mirror
 from state_server import States, serve_states
 
 from aether_infra.cli.main import run
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.kubernetes.shared_names import core_pod_names
 from aether_infra.provisioning import refusals
 from aether_infra.remote.tunnels import NodesDownError, Tunnels

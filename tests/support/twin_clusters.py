@@ -26,7 +26,7 @@ from kubernetes_nodes import Pool, fake_nodes
 from provider_mirror import FAST_PLUGINS
 from real_terraform import find_mirror
 
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from kubernetes import client
 
 SHARED = f"""

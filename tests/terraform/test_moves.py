@@ -12,7 +12,7 @@ from cdktf import App, TerraformStack, Testing
 from constructs import Construct
 
 from aether_infra import move_construct
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.kubernetes import AetherWorkload
 from aether_infra.review.changes import review_change
 from aether_infra.terraform.builtin import DataResource, Moved

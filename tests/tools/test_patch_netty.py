@@ -9,7 +9,7 @@ import zipfile
 import pytest
 from doc_pages import ROOT
 
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 
 RECIPE = ROOT / "images/node-image"
 

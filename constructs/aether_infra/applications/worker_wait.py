@@ -27,7 +27,7 @@ def wait_for_workers(
     seconds: float,
     follow_seconds: float = FOLLOW_SECONDS,
     known: Iterable[str] = (),
-    released_lock: str = "",
+    finished_lock: str = "",
 ) -> None:
     """Warn about each worker that cannot run the recorded versions, or is late. The change itself has succeeded.
 
@@ -38,17 +38,17 @@ def wait_for_workers(
         seconds: the limit for the whole wait.
         follow_seconds: how long a worker may take, unless workers are taking turns or cannot report.
         known: the workers that had a report during the change.
-        released_lock: the key of the change's lock.
+        finished_lock: the key of the change's lock.
     """
     try:
-        for warning in _wait(api, time.monotonic() + seconds, follow_seconds, known, released_lock):
+        for warning in _wait(api, time.monotonic() + seconds, follow_seconds, known, finished_lock):
             report(f"warning: {warning}: see aether-infra status")
     except AetherInfraError as error:
         report(f"warning: cannot check whether the workers have followed: {error}")
 
 
 def _wait(
-    api: ManagementApi, deadline: float, follow_seconds: float, known: Iterable[str], released_lock: str
+    api: ManagementApi, deadline: float, follow_seconds: float, known: Iterable[str], finished_lock: str
 ) -> list[str]:
     state = SharedState.read(api.within(READ_SECONDS))
     generation = state.record.generation
@@ -66,10 +66,10 @@ def _wait(
         state = SharedState.read(api.within(READ_SECONDS))
         waiting = _select_waiting(waiting, state, generation)
         if waiting and time.monotonic() - searched_at >= OBSTACLE_SECONDS:
-            if released_lock in state.locks:
+            if finished_lock in state.locks:
                 # Aether has repeated a renewal after the unlock. No worker would report until the key has expired.
                 with suppress(ApiError):
-                    delete_key(api.within(READ_SECONDS), released_lock)
+                    delete_key(api.within(READ_SECONDS), finished_lock)
             obstacle = _find_obstacle(api.within(READ_SECONDS), state)
             searched_at = time.monotonic()
         if obstacle:

@@ -601,8 +601,8 @@ class AwsTable(CloudSection):
     def default_autoscaler_image(self) -> str:
         """The official Cluster Autoscaler image for this Kubernetes version."""
         wanted = f"{self.kubernetes_version or AUTOSCALER_VERSIONS[-1].rpartition('.')[0]}."
-        release = next((each for each in AUTOSCALER_VERSIONS if each.startswith(wanted)), f"{wanted}0")
-        return f"registry.k8s.io/autoscaling/cluster-autoscaler:v{release}"
+        version = next((each for each in AUTOSCALER_VERSIONS if each.startswith(wanted)), f"{wanted}0")
+        return f"registry.k8s.io/autoscaling/cluster-autoscaler:v{version}"
 
     @property
     def registry_pattern(self) -> str:

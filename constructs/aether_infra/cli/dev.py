@@ -20,7 +20,7 @@ from aether_infra.cli.bundled import DEMO, DEMO_APPLICATION
 from aether_infra.cli.dev_output import print_access, print_release
 from aether_infra.cli.options import FILE
 from aether_infra.cli.terminal import echo
-from aether_infra.cluster.releases import DEFAULT_VERSION
+from aether_infra.cluster.aether_versions import DEFAULT_VERSION
 from aether_infra.dev import databases, local_variables, node_keys
 from aether_infra.dev.advice import LOCAL_URL
 from aether_infra.dev.applications import check_separate, group_paths

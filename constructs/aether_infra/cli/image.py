@@ -12,7 +12,7 @@ import click
 from aether_infra.cli.bundled import NODE_IMAGE
 from aether_infra.cli.options import cloud_option, files_option, load_one
 from aether_infra.clouds import CLOUDS
-from aether_infra.cluster.releases import (
+from aether_infra.cluster.aether_versions import (
     DEFAULT_IMAGE,
     DEFAULT_RELEASE,
     DEFAULT_VERSION,
@@ -63,19 +63,19 @@ def push(image: str | None, files: tuple[str, ...], cloud: str | None) -> None:
 
     # Tags are immutable on AWS and Google Cloud, so every run uses a new one.
     name = f"{registry}:{datetime.now(UTC):%Y%m%d-%H%M%S}-{secrets.token_hex(3)}"
-    released = _find_released_image(section)
+    official = _find_official_image(section)
     if image:
         docker.DOCKER.run("tag", image, name)
     else:
-        report(f"Building the patched image of {released} for {platform}")
-        docker.build(NODE_IMAGE, name, platform, {"AETHER_IMAGE": released})
+        report(f"Building the patched image of {official} for {platform}")
+        docker.build(NODE_IMAGE, name, platform, {"AETHER_IMAGE": official})
     pushed = f"{registry}@{_push(name, cluster)}"
 
     report(f"Set these keys in {section.config.source}, and run `{cluster.command('deploy')}`:")
     if is_manager:
         click.echo(f'[cloud.manager]\nimage = "{pushed}"')
     else:
-        version = official_tag(image if image and release_of_image(image) else released)
+        version = official_tag(image if image and release_of_image(image) else official)
         click.echo(f'[cluster]\nversion = "{version}"\n\n[cloud]\nimage = "{pushed}"')
 
 
@@ -127,7 +127,7 @@ def _log_in(login: RegistryLogin, cluster: DeployedCluster, host: str) -> None:
         raise CommandError(f"Docker cannot log in to {host}: {error}", remedies=[remedy]) from None
 
 
-def _find_released_image(section: CloudSection) -> str:
+def _find_official_image(section: CloudSection) -> str:
     """Return Aether's own image of the version that the nodes run, so that patching never changes the version."""
     if section.config.cloud.image and release_of_image(section.image):
         return section.image

@@ -23,8 +23,8 @@ import tomli_w
 from aether_infra.cli.bundled import ROOT, read_demo
 from aether_infra.cli.options import CLOUD_NAME, FILE, load_preflight, output_option
 from aether_infra.clouds import CLOUDS, SECTIONS, load_config_text
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.cluster.networks import is_private
-from aether_infra.cluster.releases import DEFAULT_IMAGE
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.checks import Check, network
 from aether_infra.config.cloud import CloudConfig

@@ -8,8 +8,8 @@ from typing import Any, Final
 import tomli_w
 
 from aether_infra.cluster.access_lists import ACCESS_VARIABLES
+from aether_infra.cluster.aether_versions import Release
 from aether_infra.cluster.api_keys import KEY_VARIABLES
-from aether_infra.cluster.releases import Release
 
 DATA_PATH: Final = "/data"
 """The node's data directory."""

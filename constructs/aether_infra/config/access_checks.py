@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from aether_infra.cluster.access_lists import PUBLIC_ROUTES, AccessList
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE, DEFAULT_VERSION, Release
 from aether_infra.cluster.cluster import read_access_lists
-from aether_infra.cluster.releases import DEFAULT_RELEASE, DEFAULT_VERSION, Release
 from aether_infra.config.checks import ENV_REFERENCE, Check, list_of
 from aether_infra.config.cluster_facts import ClusterFacts
 from aether_infra.config.problems import show

@@ -12,13 +12,13 @@ from collections.abc import Iterator, Mapping
 from math import ceil
 from typing import Final
 
-from aether_infra.cluster.dialects import ALPHA
-from aether_infra.cluster.networks import ANYWHERE, is_private
-from aether_infra.cluster.releases import (
+from aether_infra.cluster.aether_versions import (
     DEFAULT_IMAGE,
     MOVING_TAG,
     release_of_image,
 )
+from aether_infra.cluster.dialects import ALPHA
+from aether_infra.cluster.networks import ANYWHERE, is_private
 from aether_infra.config.access_checks import find_access_warnings
 from aether_infra.config.authentication import find_unused_token_keys
 from aether_infra.config.cloud import MEASURED_START_SECONDS, warn_of_mutable_tag

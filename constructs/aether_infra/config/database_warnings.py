@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
+from aether_infra.cluster.aether_versions import OFFICIAL_IMAGE
 from aether_infra.cluster.dialects import ALPHA
-from aether_infra.cluster.releases import OFFICIAL_IMAGE
 from aether_infra.config.cluster_facts import ClusterFacts
 from aether_infra.config.datasources import HINT, LOOPBACK, URL_KEYS, Datasource, list_datasources
 from aether_infra.config.problems import join_words

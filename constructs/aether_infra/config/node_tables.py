@@ -11,11 +11,11 @@ from typing import ClassVar, Final, Literal
 
 from attrs import evolve, frozen
 
+from aether_infra.cluster.aether_versions import is_version
 from aether_infra.cluster.cluster import CORE_NODES, DEFAULT_COLLECTOR, NAME_PATTERN, GarbageCollector
 from aether_infra.cluster.memory import MIN_HEAP_MIB
 from aether_infra.cluster.names import explain_cluster_name
 from aether_infra.cluster.ports import FAILURE_DETECTION_OFFSET, MAX_PORT, Ports
-from aether_infra.cluster.releases import is_version
 from aether_infra.config.checks import Check, choice, number, string
 from aether_infra.config.keys import Table, for_constructs, key, rule
 from aether_infra.config.problems import show

@@ -10,11 +10,11 @@ from typing import Any, ClassVar, Final, Literal, Self, TypeAlias
 
 from attrs import field, frozen
 
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.cluster.cluster import CORE_NODES, DEFAULT_MAX_NODES, IDLE_TIMEOUT_SECONDS
 from aether_infra.cluster.cpu_target import SMALL_VM_MILLICORES, WorkerCpu
 from aether_infra.cluster.memory import SYSTEM_MEMORY_MIB, memory_for_heap
 from aether_infra.cluster.networks import ANYWHERE, NOBODY, is_private
-from aether_infra.cluster.releases import DEFAULT_IMAGE
 from aether_infra.config.checks import Check, list_of, network, number, string
 from aether_infra.config.cloud import check_zone
 from aether_infra.config.cluster_facts import ADD_CERTIFICATE, Exposure, Listener
@@ -101,7 +101,7 @@ class CloudSection(Table):
         lambda section: (NOBODY if section.is_closed_by_default else ANYWHERE,), list_of(network())
     )
     """CIDR ranges that can reach the applications. A public range needs HTTPS, or `plain_http`. Default: everybody
-    with one of those, and otherwise nobody."""
+    with HTTPS or `plain_http`, and nobody without."""
     plain_http: bool = key(default=False)
     """Whether clients on the internet may reach the applications without TLS. Their API keys and tokens can then be
     intercepted."""

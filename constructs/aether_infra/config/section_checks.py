@@ -9,6 +9,7 @@ from typing import Final
 
 from attrs import evolve
 
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE, DEFAULT_VERSION
 from aether_infra.cluster.cluster import CORE_NODES, AetherCluster
 from aether_infra.cluster.memory import (
     MIN_HEAP_MIB,
@@ -19,7 +20,6 @@ from aether_infra.cluster.memory import (
 )
 from aether_infra.cluster.networks import is_private
 from aether_infra.cluster.node_settings import RESERVED_SECRETS
-from aether_infra.cluster.releases import DEFAULT_RELEASE, DEFAULT_VERSION
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.checks import VARIABLE_NAME
 from aether_infra.config.cluster_facts import ClusterFacts

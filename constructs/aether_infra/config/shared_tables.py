@@ -8,7 +8,7 @@ from typing import Any, ClassVar, Final
 
 from attrs import evolve, field, frozen
 
-from aether_infra.cluster.releases import DEFAULT_RELEASE, Release, find_release, release_of_image
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE, Release, find_release, release_of_image
 from aether_infra.config.cloud import CloudConfig
 from aether_infra.config.keys import Table, defaults_of, key
 from aether_infra.config.node_tables import AppHttpConfig, ClusterConfig, NodeConfig, NodeKubernetesConfig

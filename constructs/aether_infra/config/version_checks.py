@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from aether_infra.cluster.access_lists import ACCESS_LISTS
-from aether_infra.cluster.dialects import ALPHA
-from aether_infra.cluster.releases import (
+from aether_infra.cluster.aether_versions import (
     explain_no_workers,
     explain_unsupported,
     find_release,
     release_of_image,
 )
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.saturation import advise_scaling
 from aether_infra.config.access_checks import explain_missing_repairs
 from aether_infra.config.aether_config import AetherConfig

@@ -16,7 +16,7 @@ from urllib.error import HTTPError
 from urllib.request import urlopen
 
 from aether_infra.applications.jars import ZIP_ERRORS
-from aether_infra.cluster.releases import DEFAULT_VERSION
+from aether_infra.cluster.aether_versions import DEFAULT_VERSION
 from aether_infra.config.home import find_cache_directory
 from aether_infra.errors import CommandError, UsageError
 from aether_infra.messages.progress import report
@@ -24,7 +24,7 @@ from aether_infra.messages.progress import report
 NODE_JAR_VARIABLE: Final = "AETHER_NODE_JAR"
 NODE_JAR: Final = "aether-node.jar"
 MAIN_CLASS: Final = "org.pragmatica.aether.Main"
-RELEASE_URL: Final = f"https://github.com/pragmaticalabs/pragmatica/releases/download/v{DEFAULT_VERSION}"
+DOWNLOADS_URL: Final = f"https://github.com/pragmaticalabs/pragmatica/releases/download/v{DEFAULT_VERSION}"
 """It has the JAR and `SHA256SUMS`. Source: `.github/workflows/release.yml` in that repository."""
 DRIVER_URL: Final = (
     "https://repo.maven.apache.org/maven2/org/postgresql/postgresql/42.7.15/postgresql-42.7.15.jar"
@@ -58,10 +58,10 @@ def find_node_jar() -> Path:
     checksums = jar.with_name("SHA256SUMS")
     try:
         if not _is_intact(jar, _read_checksum(checksums)):
-            _download(f"{RELEASE_URL}/{NODE_JAR}", jar, _download_checksum(checksums))
+            _download(f"{DOWNLOADS_URL}/{NODE_JAR}", jar, _download_checksum(checksums))
     except DownloadError as error:
         raise CommandError(
-            f"{error}\nTry again, or set {NODE_JAR_VARIABLE} to your own copy of {RELEASE_URL}/{NODE_JAR}"
+            f"{error}\nTry again, or set {NODE_JAR_VARIABLE} to your own copy of {DOWNLOADS_URL}/{NODE_JAR}"
         ) from None
     return jar
 
@@ -95,7 +95,7 @@ def _read_checksum(checksums: Path) -> str:
 
 
 def _download_checksum(checksums: Path) -> str:
-    url = f"{RELEASE_URL}/{checksums.name}"
+    url = f"{DOWNLOADS_URL}/{checksums.name}"
     _download(url, checksums)
     if checksum := _read_checksum(checksums):
         return checksum

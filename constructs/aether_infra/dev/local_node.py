@@ -18,10 +18,10 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from aether_infra.applications.desired import write_key
+from aether_infra.cluster.aether_versions import DEFAULT_VERSION
 from aether_infra.cluster.jvm_report import format_repaired
 from aether_infra.cluster.ports import Ports
 from aether_infra.cluster.protocol import Key
-from aether_infra.cluster.releases import DEFAULT_VERSION
 from aether_infra.dev.launch import DEV_AGENT, HEAP_MIB, NODE_ID, REPAIR_AGENT, STANDALONE_AGENT, Launch
 from aether_infra.errors import CommandError, ConfigError, Problem, UsageError
 from aether_infra.messages.progress import report
@@ -46,7 +46,7 @@ FULL_HEAP_MIB: Final = HEAP_MIB * 6 // 10
 """The live data from which a restart is advised. The figure lags, and the next build needs room too."""
 LIVE_DATA: Final = re.compile(rb"(?m)^jvm_gc_live_data_size_bytes\S* (\S+)")
 HEAP_GROWS: Final = "Aether keeps a part of each build in memory"
-OTHER_RELEASE: Final = f"It must be the JAR of Aether {DEFAULT_VERSION}"
+OTHER_VERSION: Final = f"It must be the JAR of Aether {DEFAULT_VERSION}"
 
 
 class NodeExitError(CommandError):
@@ -243,13 +243,13 @@ class LocalNode:
         lines = [*self._read_report(REPAIR_AGENT), *self._read_report(STANDALONE_AGENT)]
         # Without its carrier threads, a node only copes worse with overload.
         if errors := [each for each in lines if each not in expected and not each.startswith("carriers: ")]:
-            raise CommandError(f"the repairs do not fit the node's JAR: {errors[0]}. {OTHER_RELEASE}")
+            raise CommandError(f"the repairs do not fit the node's JAR: {errors[0]}. {OTHER_VERSION}")
 
     def _check_loopback(self) -> None:
         ports = (self._ports.management, self._ports.application, self._ports.cluster)
         if others := _list_absent(map(str, ports), self._read_report(DEV_AGENT)):
             raise CommandError(
-                f"the node has not bound port {', '.join(others)} to loopback. {OTHER_RELEASE}"
+                f"the node has not bound port {', '.join(others)} to loopback. {OTHER_VERSION}"
             )
 
     def _report_repairs(self, on_duty_at: int) -> None:
@@ -257,7 +257,7 @@ class LocalNode:
         self._check_agents()
         lines = self._read_report(REPAIR_AGENT)
         if "applied" not in lines:
-            raise CommandError(f"the node has not loaded the repairs. {OTHER_RELEASE}")
+            raise CommandError(f"the node has not loaded the repairs. {OTHER_VERSION}")
         jvm = format_repaired(HEAP_MIB, lacks_carriers=any(each.startswith("carriers: ") for each in lines))
         write_key(self.api, f"{Key.ARCHIVES}.{NODE_ID}", f"{on_duty_at} {jvm}")
 

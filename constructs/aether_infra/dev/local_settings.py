@@ -16,8 +16,8 @@ from attrs import evolve, field, frozen
 
 from aether_infra.clouds import load_config_text
 from aether_infra.cluster.access_lists import ACCESS_LISTS
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.cluster.ports import Ports
-from aether_infra.cluster.releases import DEFAULT_IMAGE
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.checks import ENV_REFERENCE
 from aether_infra.config.problems import join_path, show, walk

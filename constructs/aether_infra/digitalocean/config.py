@@ -123,7 +123,7 @@ class DigitaloceanConfig(CloudSection):
     certificate_name: str | None = key(
         None, string(r"[A-Za-z0-9][\w.-]{0,254}", "the name of a certificate", "wildcard")
     )
-    """Existing certificate for the load balancer. Default: a new one if `cloud.domain` is set, otherwise plain HTTP."""
+    """Existing certificate for the load balancer. Default: a new one if `cloud.domain` is set, otherwise none."""
     idle_timeout_seconds: int = key(60, number(30, 600, "seconds"))
     """Idle timeout of the load balancer, which also limits the wait for a response."""
     dns_zone: str | None = key(None, HOST_NAME, needs="cloud.domain manage_dns")

@@ -235,7 +235,7 @@ class GcpConfig(CloudSection):
     """Existing Cloud DNS zone for `cloud.domain`. Default: a new one."""
     certificate: str | None = key(None, NAME, configures=LOAD_BALANCER)
     """Existing SSL certificate for a public load balancer. An internal load balancer cannot serve HTTPS. Default: a new
-    one if `cloud.domain` is set, otherwise plain HTTP."""
+    one if `cloud.domain` is set, otherwise none."""
     idle_timeout_seconds: int = key(60, number(1, 86400, "seconds"), configures=LOAD_BALANCER)
     """How long the public load balancer waits for a response."""
     service_account: str | None = key(

@@ -14,9 +14,9 @@ from typing import Any, Final, Literal
 import httpx
 from attrs import evolve, field, frozen
 
+from aether_infra.cluster.aether_versions import Release
 from aether_infra.cluster.dialects import DIALECTS, Dialect
 from aether_infra.cluster.membership import Membership
-from aether_infra.cluster.releases import Release
 from aether_infra.cluster.saturation import parse_utilizations
 from aether_infra.cluster.worker_report import WorkerReport
 from aether_infra.errors import AetherInfraError

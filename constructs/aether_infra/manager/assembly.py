@@ -11,9 +11,9 @@ from typing import Any, Self
 import httpx
 from attrs import evolve, field, fields_dict, frozen
 
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE, RELEASES, explain_unsupported, find_release
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.ports import Ports
-from aether_infra.cluster.releases import DEFAULT_RELEASE, RELEASES, explain_unsupported, find_release
 from aether_infra.manager.aether import AetherClient
 from aether_infra.manager.cloud_interface import NodeProvider, read_settings
 from aether_infra.manager.controller import Controller, Scaling

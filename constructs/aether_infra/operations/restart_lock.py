@@ -96,7 +96,7 @@ class OperationLock:
         self._token = secrets.token_hex(6)
         self._is_held = False
         self._writing = threading.RLock()
-        self._released = threading.Event()
+        self._unlocked = threading.Event()
 
     def acquire(self) -> None:
         """Take the lock, and keep renewing it.
@@ -135,9 +135,9 @@ class OperationLock:
             self.progress = evolve(progress, time=int(time.time()))
             self.renew()
 
-    def release(self) -> None:
+    def unlock(self) -> None:
         """Give up the lock. The progress of an unfinished restart stays in the record."""
-        self._released.set()
+        self._unlocked.set()
         with self._writing:
             if not self._is_held:
                 return
@@ -189,7 +189,7 @@ class OperationLock:
     def _keep_renewing(self) -> None:
         """Only warn of a lost lock. The command stops before its next step, which is safer than during one."""
         renewed_at = time.monotonic()
-        while not self._released.wait(RENEW_SECONDS):
+        while not self._unlocked.wait(RENEW_SECONDS):
             try:
                 self.renew()
             except LockedError:
@@ -221,7 +221,7 @@ def hold_lock(access: ClusterAccess, *, force: bool = False) -> Iterator[Operati
     try:
         yield lock
     finally:
-        lock.release()
+        lock.unlock()
 
 
 def _format_record(token: str, progress: Progress) -> str:

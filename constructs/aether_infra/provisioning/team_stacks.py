@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from attrs import evolve, frozen
 
-from aether_infra.cluster.releases import RELEASES, find_release
+from aether_infra.cluster.aether_versions import RELEASES, find_release
 from aether_infra.errors import OutputError, UsageError
 from aether_infra.output.directory import check_saved, read_stack, stack_directory
 from aether_infra.provisioning.environment import data_directory

@@ -68,7 +68,7 @@ def _review_resources(plan: Plan) -> Iterator[Finding]:
     for each in plan.resource_changes:
         if each.deletes and each.role in {MANAGER, MANAGEMENT}:
             yield from _review_optional_part(each)
-        elif _releases_load_balancer(each):
+        elif _loses_load_balancer(each):
             message = f"{each.address} gives up its load balancer: you lose its address"
             yield destructive("address", message, each)
         elif each.deletes and each.node_id not in retired and not _stores_bundles(each):
@@ -95,7 +95,7 @@ def _review_optional_part(change: ResourceChange) -> Iterator[Finding]:
         yield note("removal", f"{change.address} is deleted with the runtime manager's history", change)
 
 
-def _releases_load_balancer(change: ResourceChange) -> bool:
+def _loses_load_balancer(change: ResourceChange) -> bool:
     """Whether a Kubernetes Service for applications loses its load balancer."""
     old, new = (
         find_attribute(each, ["spec", "0", "type"]) for each in (change.change.before, change.change.after)
@@ -149,8 +149,8 @@ def _review_protection(plan: Plan) -> Iterator[Finding]:
     elif plan.errored:
         message = "Terraform rejects this plan, so it is incomplete: see the errors of terraform plan"
         yield destructive("refused", message)
-    elif released := [each for each in deleted if each.address.startswith(PROTECTED)]:
-        yield destructive("protection", "the cluster is no longer protected against deletion", *released)
+    elif removed := [each for each in deleted if each.address.startswith(PROTECTED)]:
+        yield destructive("protection", "the cluster is no longer protected against deletion", *removed)
     elif exposed := _find_not_yet_protected(plan):
         message = (
             "cloud.protect = true takes effect only after one complete apply, so Terraform will not block the deletion "

@@ -33,12 +33,12 @@ def guard_protected_stack(protection: str) -> dict[str, Any]:
     return _guard([protection], is_protected=True, lifecycle={"prevent_destroy": True})
 
 
-def guard_unprotected_stack(stack: TerraformStack, released: Iterable[str]) -> dict[str, Any]:
-    """Return the `terraform_data` blocks that stop a destroy until an apply has unprotected the `released` addresses.
+def guard_unprotected_stack(stack: TerraformStack, unprotected: Iterable[str]) -> dict[str, Any]:
+    """Return the `terraform_data` blocks that stop a destroy until an apply has freed the `unprotected` addresses.
 
     The guard depends on every resource, so an apply updates it last, and a destroy deletes it first.
     """
-    if not any(has_role(address.partition(".")[0], "self_protected") for address in released):
+    if not any(has_role(address.partition(".")[0], "self_protected") for address in unprotected):
         return {}
     resources = (each for each in stack.node.find_all() if isinstance(each, TerraformResource))
     addresses = sorted(resource_address(each) for each in resources if _has_block(each))

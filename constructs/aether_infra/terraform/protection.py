@@ -37,7 +37,7 @@ def add_protection(
     *,
     protect: bool = True,
     parts: Iterable[str] = (),
-    released_parts: Iterable[str] = (),
+    unprotected_parts: Iterable[str] = (),
     former: str | None = None,
     pinned: str | None = None,
 ) -> None:
@@ -48,12 +48,12 @@ def add_protection(
         protect: False removes the protection, even if the stack protects other resources.
         parts: names of sub-objects that an in-place update could delete, such as the pods of a StatefulSet. Terraform
             rejects a plan that removes one from this list.
-        released_parts: parts to unprotect, so that the next deployment can delete them.
+        unprotected_parts: parts to unprotect, so that the next deployment can delete them.
         former: a previous address of the resource. The caller must add the `moved` block for the resource itself.
         pinned: a setting whose change would cause downtime. Terraform rejects a plan that sets, changes or removes it.
     """
     Protection.of(resource).add(
-        _Protected(resource, protect, tuple(parts), tuple(released_parts), former, pinned)
+        _Protected(resource, protect, tuple(parts), tuple(unprotected_parts), former, pinned)
     )
 
 
@@ -69,7 +69,7 @@ class _Protected:
     resource: TerraformResource
     protect: bool
     parts: tuple[str, ...]
-    released_parts: tuple[str, ...]
+    unprotected_parts: tuple[str, ...]
     former: str | None
     pinned: str | None
 
@@ -88,7 +88,7 @@ class _Protected:
     @property
     def keys(self) -> list[str]:
         """The instance keys of the resource, and of its parts that stay protected."""
-        kept = (part for part in self.parts if part not in self.released_parts)
+        kept = (part for part in self.parts if part not in self.unprotected_parts)
         return [self.address, *(f"{self.address}[{part}]" for part in kept)]
 
     def list_moves(self) -> list[tuple[str, str]]:
@@ -102,11 +102,11 @@ class _Protected:
             for old, new in pairwise(addresses)
             for suffix in ("", *(f"[{part}]" for part in self.parts))
         ]
-        released = [f"{self.address}[{part}]" for part in self.released_parts]
+        unprotected = [f"{self.address}[{part}]" for part in self.unprotected_parts]
         if not self.protect:
-            released += self.keys
+            unprotected += self.keys
         # `unprotected` is not in the configuration, so Terraform deletes instances that move there.
-        return [*((f'{ID}["{key}"]', f'unprotected["{key}"]') for key in released), *moves]
+        return [*((f'{ID}["{key}"]', f'unprotected["{key}"]') for key in unprotected), *moves]
 
 
 class Protection(BlockListElement):

@@ -23,7 +23,7 @@ from synthesis import synthesized_directories
 from twin_clusters import aws_accounts
 
 from aether_infra.cli.main import run
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.output.directory import stack_directory
 from aether_infra.provisioning.terraform import stream_terraform
 

@@ -27,7 +27,7 @@ from provider_mirror import FAST_PLUGINS
 from real_terraform import find_mirror
 from running_provider import run_aws_provider
 
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from kubernetes import client
 
 SECONDS = 3600

@@ -13,7 +13,7 @@ from cluster_scenarios import MARKS, NEEDS_REAL_NODES, NODE_RELEASE, run_steps, 
 from steps import Cut, Delete, Kill, Restart, Roll, Scale, Step
 
 from aether_infra.aws.constructs.fargate import FargateCluster
-from aether_infra.cluster.releases import DEFAULT_RELEASE
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE
 from aether_infra.kubernetes.constructs.aether_workload import AetherWorkload
 
 RELEASE = NODE_RELEASE or DEFAULT_RELEASE

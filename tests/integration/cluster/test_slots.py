@@ -14,7 +14,7 @@ from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps, write_st
 from steps import Roll, Step
 
 from aether_infra.aws.constructs.fargate import FargateCluster
-from aether_infra.cluster.releases import DEFAULT_RELEASE, RELEASES
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE, RELEASES
 from aether_infra.kubernetes.constructs.aether_workload import AetherWorkload
 
 RELEASE = evolve(NODE_RELEASE or RELEASES[-1], fresh_ids=True)

@@ -15,7 +15,7 @@ from repair_options import load_repairs
 from servers import wait_for
 from single_node import KEY, Node, run_node
 
-from aether_infra.cluster.releases import DEFAULT_RELEASE
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE
 
 pytestmark = [pytest.mark.real, NEEDS_REAL_NODES]
 

@@ -27,7 +27,7 @@ from real_terraform import TIMEOUT_SECONDS
 from remedy_rig import CONFIG, STACK, Operator, open_operator
 
 from aether_infra.cli.target_options import Target
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.kubernetes import AetherWorkload, KubernetesProvider
 from aether_infra.operations.connection import open_access
 from aether_infra.operations.restart_lock import hold_lock

@@ -114,7 +114,7 @@ def test_pods_of_a_stateful_set_are_protected(deploy: Plan) -> None:
     def pods(count: int, *released: str) -> Callable[[Any], None]:
         names = [f"node-{number}" for number in range(1, count + 1)]
         return lambda stack: add_protection(
-            DataResource(stack, "core", input={"pods": count}), parts=names, released_parts=released
+            DataResource(stack, "core", input={"pods": count}), parts=names, unprotected_parts=released
         )
 
     deploy(pods(3))

@@ -13,7 +13,7 @@ from cdktf import App
 
 from aether_infra.aws.config import AwsConfig
 from aether_infra.clouds import load_config_text
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.review.changes import review_change
 from aether_infra.terraform.stack import ClusterStack
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from servers import TIMEOUT_SECONDS
 from vm_services import REGISTRIES
 
-from aether_infra.cluster.releases import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from configs import ROOT
 from guests.downloads import download_libraries, download_wheels
 from guests.guest import IMAGES

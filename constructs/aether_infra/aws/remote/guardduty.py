@@ -22,7 +22,7 @@ from aether_infra.remote.preflight import Obstacle
 
 MANAGED: Final = Tag("GuardDutyManaged", "true")
 SERVICES: Final = (".guardduty-data", ".guardduty-data-fips")
-RELEASE_SECONDS = 600
+DETACH_SECONDS = 600
 """How long a deleted endpoint's network interfaces may still use the group."""
 
 
@@ -76,4 +76,4 @@ def _delete_group(aws: AwsCli, id_: str) -> None:
                 raise
         return ""
 
-    wait_until(try_to_delete, RELEASE_SECONDS)
+    wait_until(try_to_delete, DETACH_SECONDS)

@@ -53,7 +53,7 @@ class LoadBalancer(Component):
         allowed_cidrs: CIDR ranges that can send requests. Cloud Armor rejects all others with status 403. Without a
             certificate, the cluster rejects a public range, unless it has `plain_http=True`.
         host_name: host name of the applications. A `Domain` also gets a DNS record. Default: the IP address.
-        certificate: name of an existing SSL certificate. Default: a new one for a `Domain`, otherwise plain HTTP.
+        certificate: name of an existing SSL certificate. Default: a new one for a `Domain`, otherwise none.
         idle_timeout_seconds: how long to wait for a response.
         protect: whether Terraform blocks deleting the address.
 

@@ -70,7 +70,7 @@ class Recovery:
     def __init__(self, api: KubernetesApi) -> None:
         self._api = api
 
-    def release_pod(self, pod: str, host: str, *, looks_abandoned: bool) -> Remedy | None:
+    def free_pod(self, pod: str, host: str, *, looks_abandoned: bool) -> Remedy | None:
         """The remedy for a pod whose host does not respond. `looks_abandoned` counts if the hosts cannot be read."""
         silent = [each.metadata.name for each in self._hosts if each.is_silent]
         if not (host in silent if self._hosts else looks_abandoned):

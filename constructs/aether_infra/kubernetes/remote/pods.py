@@ -138,9 +138,7 @@ class _Pod:
             status.condition("ContainersReady").status == "True" != status.condition("Ready").status
         )
         host = self.spec.node_name
-        if host and (
-            remedy := recovery.release_pod(self.metadata.name, host, looks_abandoned=looks_abandoned)
-        ):
+        if host and (remedy := recovery.free_pod(self.metadata.name, host, looks_abandoned=looks_abandoned)):
             return remedy
         if status.phase == "Pending" and not status.has_failed:
             return recovery.place_pod(self.metadata, status.condition("PodScheduled").message)

@@ -19,7 +19,10 @@ from aether_infra.cluster.restart_policy import RestartPolicy, WholeClusterResta
 
 @frozen(kw_only=True)
 class Release:
-    """The endpoints, requirements and features of one line of Aether versions."""
+    """The endpoints, requirements and features of one line of Aether versions.
+
+    The class is unrelated to the release of an application.
+    """
 
     name: str
     """Name of the line."""
