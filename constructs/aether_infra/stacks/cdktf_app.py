@@ -35,7 +35,7 @@ MIN_CLUSTERS: Final = 4
 MAX_PROCESSES: Final = 8
 """Each process needs about 300 MB of memory."""
 WRITE_PART: Final = (
-    "import pickle, sys; from aether_infra import app; app.write_part(*pickle.load(sys.stdin.buffer))"
+    f"import pickle, sys; from {__name__} import write_part; write_part(*pickle.load(sys.stdin.buffer))"
 )
 
 
