@@ -25,6 +25,8 @@ from aether_infra.remote.management_api import ApiError, ManagementApi
 from aether_infra.remote.member_list import read_membership
 
 OPERATOR_KEY = "operator-0123456789"
+CLUSTER_SECRET = "secret-0123456789"  # noqa: S105 - only for tests
+"""With the repairs, nodes that share no secret cannot connect."""
 START_SECONDS = 300
 """Startup timeout, which allows for a busy host."""
 PAUSE_SECONDS = 5
@@ -127,7 +129,7 @@ class RealNodes:
         port = self.management_port(number)
         ports = Ports(management=port, cluster=port + 1, application=port + 2)
         environment = evolve(self.cluster, ports=ports, heap_mib=192).environment(peers, node_id)
-        environment["AETHER_API_KEYS"] = self.api_keys
+        environment |= {"AETHER_API_KEYS": self.api_keys, "AETHER_CLUSTER_SECRET": CLUSTER_SECRET}
         settings = self.directory / f"{number}.toml"
         settings.write_text(environment["NODE_SETTINGS"], encoding="utf-8")
         options = [option for option in environment["JAVA_OPTS"].split() if option != "-XX:+UseZGC"]
