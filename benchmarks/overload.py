@@ -18,9 +18,9 @@ from rig.overload_loads import FLOODS, HEALTHY, INLINE, NEED_CAPACITY, POOL, POO
 
 OURS, CONTROL = "ours", "control"
 PARTS = ("cold", "loads", "trivial", "changes", "control-floods")
-WARM_UP_SECONDS = 40
+WARM_UP_SECONDS = 80
 PAIRS = 8
-SAMPLE_SECONDS = 3
+SAMPLE_SECONDS = 5
 CHANGE_FACTOR = 8
 COLUMNS = ("load", "when", "ours", "control")
 
@@ -96,14 +96,13 @@ class Benchmark:
             titles = titles[len(FLOODS) :] + titles[: len(FLOODS)]
 
     def run_trivial(self) -> None:
-        """Saturate one cluster at a time, in alternating order."""
+        """Saturate both clusters at the same time, because the host's speed changes from one sample to the next."""
         self.call_both("saturate", seconds=WARM_UP_SECONDS)
-        rates: dict[str, list[float]] = {name: [] for name in self.clusters}
-        for number in range(PAIRS):
-            for name in reversed(rates) if number % 2 else rates:
-                rates[name].append(self.clusters[name]("saturate", seconds=SAMPLE_SECONDS))
-        cells = [f"{median(each):,.0f}/s ({min(each):,.0f} to {max(each):,.0f})" for each in rates.values()]
-        print_row("a trivial route", "saturated", *cells)
+        pairs = [self.call_both("saturate", seconds=SAMPLE_SECONDS) for _ in range(PAIRS)]
+        ours, control = map(median, zip(*pairs, strict=True))
+        shares = [first / second for first, second in pairs]
+        share = f"{median(shares):.0%} of the control ({min(shares):.0%} to {max(shares):.0%})"
+        print_row("a trivial route", "saturated", f"{ours:,.0f}/s, {share}", f"{control:,.0f}/s")
 
     def run_changes(self) -> None:
         """Release a version, and replace all nodes, each during a flood."""

@@ -108,10 +108,10 @@ class OverloadCluster(BenchmarkCluster):
             return sum(self.pool.map(saturate, self.nodes))
 
     def saturate(self, seconds: int) -> float:
-        """The light requests per second that one node serves with a whole core."""
+        """The light requests per second that one node serves with half a core."""
         node = find_follower(self.nodes)
         group = self.groups[self.nodes.index(node)]
-        group.limit(1)
+        group.limit(0.5)
         rate = closed_loop(f"http://{node.address}:{node.application_port}{LIGHT_PATH}", 32, seconds)
         group.limit(self.setup.vcpus)
         return rate
