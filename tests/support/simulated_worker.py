@@ -1,7 +1,5 @@
 """A standalone worker in `simulation.py`: the real keeper and watcher, down to `request`, beside a cluster of one."""
 
-from __future__ import annotations
-
 import json
 import math
 import shutil
@@ -28,7 +26,7 @@ call() {
     if [ "$call_body" = FILE ]; then cat /tmp/response; else printf %s "$call_body"; fi
     return "$call_status"
 }
-request() { call REQUEST "$@"; }
+request() { if [ "$2" = -S ]; then call REQUEST "$@" >&2; else call REQUEST "$@"; fi; }
 now() { read -r clock </tmp/clock && echo "$clock"; }
 pause() { call PAUSE "$(($1))"; } # Like `feed_watchdog`, it fails for a fraction.
 sleep() { call PAUSE "$1"; }
@@ -178,6 +176,8 @@ class SimulatedWorker:
             )
         except RefusedError:
             return ERROR_RESPONSE
+        if found is None and "-S" in arguments:  # wget then prints the response's header.
+            return f"{ERROR_RESPONSE} HTTP/1.1 404 Not Found"
         if isinstance(found, bytes):
             (self.tmp / "response").write_bytes(found)
             return "0 FILE"

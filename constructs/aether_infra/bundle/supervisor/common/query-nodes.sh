@@ -3,9 +3,9 @@
 # Reads: ADMIN_REQUEST_TIMEOUT AETHER_API_KEY AETHER_API_KEYS AETHER_CLIENT_KEY API_ACTIVE_STATE API_CONFIG
 #   API_LIFECYCLE API_STATUS CLUSTER_PEERS CORE_MAX HEALTH_PORT HTTP_ERROR LIVENESS_PATH MANAGEMENT_PORT NODE_ID REPAIRS
 #   REQUEST_TIMEOUT SUPERVISOR WGET_KEY_FILE WRITE_TIMEOUT core core_peers earlier is_core later later_count node_key
-#   others own_path voter_hosts
+#   others own_path target_host voter_hosts
 # Sets: HTTP_ERROR TIMED_OUT WGET_KEY_FILE core core_peers earlier is_core later later_count leader members others
-#   own_host position voter_hosts
+#   own_host position target_host voter_hosts
 
 # wget exits with HTTP_ERROR after an error response. `timeout` exits with TIMED_OUT or more if it ends a command.
 HTTP_ERROR=8
