@@ -2,16 +2,14 @@
 #
 #   AETHER_CONFIG=path/or/glob make synth     use configurations other than ./aether.toml
 #   make test ARGS="-k names -x"              pass arguments to pytest
-#   UV_PYTHON=3.12 make setup                 select the Python version
+#   UV_PYTHON=3.15 make setup                 use another Python than that of .python-version
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 # With a non-default shell, every version of make searches the PATH that is exported below.
 SHELL := bash
 
-# `.ci/run` measures coverage in a second environment, with a newer Python.
-VENV := .venv
-export PATH := $(CURDIR)/$(VENV)/bin:$(CURDIR)/node_modules/.bin:$(PATH)
+export PATH := $(CURDIR)/.venv/bin:$(CURDIR)/node_modules/.bin:$(PATH)
 # Disable the telemetry and update checks of cdktf and Terraform.
 export CHECKPOINT_DISABLE := 1
 # Without cached bytecode, Python takes twice as long to start.
@@ -131,12 +129,12 @@ uv := $(shell uv cache dir >/dev/null 2>&1 && echo uv || echo .uv/bin/uv)
 	python3 -m venv .uv
 	.uv/bin/pip install --quiet uv
 
-installation := pyproject.toml constraints.txt
+installation := .python-version pyproject.toml constraints.txt
 
 .PHONY: setup
-setup: $(VENV)/installed node_modules/.package-lock.json ## install everything that `make synth` and `make test` need
+setup: .venv/installed node_modules/.package-lock.json ## install everything that `make synth` and `make test` need
 
-$(VENV)/installed: $(installation) | $(filter .uv/%,$(uv))
+.venv/installed: $(installation) | $(filter .uv/%,$(uv))
 	$(uv) venv --quiet --clear $(@D)
 	$(uv) pip install --quiet --python $(@D) --constraint constraints.txt --build-constraint constraints.txt \
 		--editable ".[all,runtime-all]" --group dev --group docs
@@ -166,12 +164,12 @@ environments: $(patsubst %,.environments/%/installed,cdktn oldest checkov guest)
 # checkov gets its own environment, because it pins old versions of boto3 and other dependencies
 .environments/checkov/installed: | setup
 	$(uv) venv --quiet --clear $(@D)
-	$(uv) pip install --quiet --python $(@D) checkov==3.3.30
+	$(uv) pip install --quiet --python $(@D) checkov==3.4.20
 	touch $@
 
 .environments/guest/installed: $(wildcard tools/guest/*)
 	tools/guest/build.sh $(@D)
 
-node_modules/.package-lock.json: package.json package-lock.json .npmrc | $(VENV)/installed
+node_modules/.package-lock.json: package.json package-lock.json .npmrc | .venv/installed
 	npm ci
 	touch $@

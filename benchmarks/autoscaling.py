@@ -1,7 +1,5 @@
 """Overloads real core nodes, and lets the runtime manager add and remove standalone workers. See README.md."""
 
-from __future__ import annotations
-
 from host_speed import print_host_speed
 from rig.autoscaling_cluster import FLOOD
 from rig.cluster import Setup

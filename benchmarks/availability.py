@@ -1,7 +1,5 @@
 """Measures what clients and operators see during faults, with our supervisor and with plain Aether. See README.md."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from fnmatch import fnmatch

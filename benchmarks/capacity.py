@@ -1,7 +1,5 @@
 """Measures how the capacity of a real cluster grows with the number and size of its core nodes. See README.md."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """Adds the step `measure=VCPUS` to the tests' local cluster. `capacity.py` runs this once for each cluster."""
 
-from __future__ import annotations
-
 import json
 import sys
 import time

@@ -1,7 +1,5 @@
 """Times what users call without a cloud, on a small input and on one that is ten times as large. See README.md."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shlex

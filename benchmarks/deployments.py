@@ -1,7 +1,5 @@
 """Measures what many releases of a service leave in the heap, in `/tmp` and in the metrics. See README.md."""
 
-from __future__ import annotations
-
 from host_speed import print_host_speed
 from rig.cluster import Setup
 from rig.launch import create_parser, launch, print_header, print_row

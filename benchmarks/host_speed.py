@@ -1,7 +1,5 @@
 """Measures the speed of this host, so that figures from different hosts can be compared. See README.md."""
 
-from __future__ import annotations
-
 import bz2
 import hashlib
 import os

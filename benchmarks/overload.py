@@ -1,7 +1,5 @@
 """Measures floods and healthy loads, side by side with a release that has no protection. See README.md."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Compares `aether-infra deploy --plan-only` with `terraform plan` on an unchanged cluster. See README.md."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Times releases, and counts the requests and events that they lose. See README.md."""
 
-from __future__ import annotations
-
 import argparse
 import time
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Compares the throughput of a node with 200 routes, with and without the web repairs, side by side. See README.md."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

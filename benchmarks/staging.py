@@ -1,7 +1,5 @@
 """Runs three real nodes with the CPU quota and the memory of the staging example. See README.md."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from attrs import asdict

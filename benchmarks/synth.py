@@ -1,7 +1,5 @@
 """Compares synthesis time with stock cdktf, CDK Terrain and an empty stack. See README.md."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import platform

@@ -1,7 +1,5 @@
 """Compares the throughput and the idle cost of our nodes with plain Aether, side by side. See README.md."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor

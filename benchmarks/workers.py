@@ -1,7 +1,5 @@
 """Measures the start, the capacity and the memory of standalone workers, and kills all core nodes. See README.md."""
 
-from __future__ import annotations
-
 from statistics import median
 
 from host_speed import print_host_speed

@@ -1,7 +1,5 @@
 """The documentation website. `make docs` builds it; warnings are errors."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -5,8 +5,6 @@ Run it with `make acceptance CLOUD=aws`. Other options, such as `--region`, `--p
 """
 # ruff: noqa: INP001 - a script, not a package
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -8,13 +8,12 @@ The reference states everything once. A class refers to its base for what it inh
 
 # ruff: noqa: INP001 - a script, not a package
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re
 import sys
-from collections import Counter, defaultdict
+from annotationlib import Format, get_annotations
+from collections import ChainMap, Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cache, cached_property
 from importlib import import_module
@@ -30,6 +29,7 @@ from aether_infra.clouds import CLOUDS, SECTIONS
 from aether_infra.cluster.cluster import HEAP_PLACEHOLDER
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.keys import Table, keys_of, tables_of
+from aether_infra.config.type_options import list_options
 
 DIRECTORY: Final = Path(__file__).resolve().parents[1] / "docs/reference"
 NOTICE: Final = (
@@ -102,18 +102,18 @@ def show_default(default: Any) -> str:
     return "..."
 
 
-def show_type(annotation: Any, module: str) -> str:
-    """Render an annotation with the choices of each `Literal`."""
-    if annotation is inspect.Parameter.empty:
-        return ""
+def show_type(name: str, owner: Any) -> str:
+    """Render an annotation of a function or an attrs class, with the choices of each `Literal`."""
+    owners = list_bases(owner) if inspect.isclass(owner) else [owner]
+    annotation = ChainMap(*(get_annotations(each, format=Format.STRING) for each in owners)).get(name, "")
 
-    def expand(name: re.Match[str]) -> str:
-        value = vars(sys.modules[module]).get(name[0])
+    def expand(word: re.Match[str]) -> str:
+        value, *_ = list_options(vars(sys.modules[owner.__module__]).get(word[0]))
         if get_origin(value) is not Literal:
-            return name[0]
+            return word[0]
         return " | ".join(repr(each) for each in get_args(value) if each != HEAP_PLACEHOLDER)
 
-    text = re.sub(r"Literal\[(.*?)]", lambda found: found[1].replace(", ", " | "), str(annotation))
+    text = re.sub(r"Literal\[(.*?)]", lambda found: found[1].replace(", ", " | "), annotation)
     text = re.sub(r"\w+", expand, text).replace("'", '"')
     return text.replace(f' | "{HEAP_PLACEHOLDER}"', "").removesuffix(" | ")
 
@@ -167,13 +167,15 @@ def read_descriptions(class_: type) -> dict[str, str]:
     return found
 
 
-def read_arguments(function: Any, descriptions: Mapping[str, str], module: str = "") -> list[Argument]:
+def read_arguments(
+    function: Any, descriptions: Mapping[str, str], attrs_class: type | None = None
+) -> list[Argument]:
     """The arguments of a function, without `self` and those of every construct."""
     declared_by = getattr(getattr(function, "arguments", None), "declared_by", {})
     return [
         Argument(
             {each.VAR_POSITIONAL: "*", each.VAR_KEYWORD: "**"}.get(each.kind, "") + name,
-            show_type(each.annotation, module or declared_by.get(name, function).__module__),
+            show_type(name, attrs_class or declared_by.get(name, function)),
             each.default,
             descriptions.get(name, ""),
         )
@@ -218,8 +220,9 @@ class Entry:
         class_ = self.value
         if not inspect.isclass(class_) or issubclass(class_, Table | Exception):
             return []
-        module = class_.__module__ if attrs.has(class_) else ""
-        found = read_arguments(class_.__init__, read_descriptions(class_), module)
+        found = read_arguments(
+            class_.__init__, read_descriptions(class_), class_ if attrs.has(class_) else None
+        )
         parameters = inspect.signature(class_.__init__).parameters
         if (
             "problems" in parameters and "scope" in parameters

@@ -5,8 +5,6 @@ The arguments are a directory with pytest's JUnit reports, and the tools that th
 
 # ruff: noqa: INP001, T201 - a script, not a package
 
-from __future__ import annotations
-
 import sys
 import tomllib
 from collections import defaultdict

@@ -6,8 +6,6 @@ It also compares the fields of every `--json` output of the two versions.
 
 # ruff: noqa: INP001, S603, S607, T201 - a script that runs Git and Python
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -5,8 +5,6 @@
 
 # ruff: noqa: INP001 - a script, not a package
 
-from __future__ import annotations
-
 import ast
 import inspect
 import json
@@ -63,7 +61,9 @@ def list_options(command: click.Command) -> Iterator[str]:
 @cache
 def openapi() -> dict[str, Any]:
     """The manager's OpenAPI document, plus the routes that it omits."""
-    app = create_app(create_demo_manager(), ApiKeys("0123456789abcdef:local::ADMIN"))
+    manager = create_demo_manager()
+    manager.journal.close()
+    app = create_app(manager, ApiKeys("0123456789abcdef:local::ADMIN"))
     pages = {path: {"get": {}} for route in app.routes if (path := getattr(route, "path", None))}
     document = app.openapi()
     return document | {"paths": pages | document["paths"]}

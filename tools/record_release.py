@@ -6,8 +6,6 @@ examples to those of earlier versions, whose states must still upgrade. `public_
 
 # ruff: noqa: INP001 - a script, not a package
 
-from __future__ import annotations
-
 import json
 import lzma
 from collections.abc import Mapping

@@ -13,8 +13,6 @@ https://developer.hashicorp.com/terraform/plugin/terraform-plugin-protocol (as o
 """
 # ruff: noqa: INP001 - a script, not a package
 
-from __future__ import annotations
-
 import argparse
 import copy
 import json
@@ -86,8 +84,8 @@ REQUIRED_ARGUMENTS: Mapping[str, Mapping[str, Any]] = {
 }
 """Arguments without which a provider does not plan a type."""
 MODES = ("change", "add", "remove")
-Block = Mapping[str, Any]
-ArgumentPath = tuple[str, ...]
+type Block = Mapping[str, Any]
+type ArgumentPath = tuple[str, ...]
 
 
 class Provider:

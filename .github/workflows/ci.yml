@@ -17,9 +17,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.14"] # the oldest and the newest supported version
+        python: ["3.14", "3.15"] # the oldest and the newest supported version
     runs-on: ubuntu-24.04
     timeout-minutes: 20
+    env:
+      UV_PYTHON: ${{ matrix.python }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -33,9 +35,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.14"]
+        python: ["3.14", "3.15"]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
+    env:
+      UV_PYTHON: ${{ matrix.python }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -70,7 +74,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version-file: .python-version
       - run: pip install --constraint constraints.txt ".[aws]"
       - id: synth
         run: |
@@ -93,7 +97,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version-file: .python-version
       - uses: hashicorp/setup-terraform@v4
         with:
           terraform_wrapper: false
@@ -116,7 +120,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version-file: .python-version
       - run: make synth
       - run: test "$(git hash-object --no-filters cdktf.out/stacks/aws/cdk.tf.json)" = "$CHECKSUM"
       - run: make test

@@ -1,7 +1,5 @@
 """Builds the benchmarks' application from `Hello.java` and the demo's generated classes, without Maven."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from probe_slice import DEMO, compile_demo, write_jar

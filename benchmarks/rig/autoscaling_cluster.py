@@ -1,7 +1,5 @@
 """The cluster of `autoscaling.py`: only the runtime manager creates, registers and terminates its workers."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import threading

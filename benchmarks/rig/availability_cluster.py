@@ -1,7 +1,5 @@
 """The cluster of `availability.py`: it injects one fault at a time, and records what happens."""
 
-from __future__ import annotations
-
 import resource
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """HAProxy with the health check of a target group. It neither retries nor fails open."""
 
-from __future__ import annotations
-
 import csv
 import socket
 import subprocess

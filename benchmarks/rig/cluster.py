@@ -1,7 +1,5 @@
 """Three real nodes with CPU quotas and an application: ours, or plain Aether as the control."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import math

@@ -1,7 +1,5 @@
 """CPU quotas and memory limits, with cgroups of version 1 or 2."""
 
-from __future__ import annotations
-
 import re
 import time
 import uuid

@@ -1,7 +1,5 @@
 """The cluster of `deployments.py`: it deploys new versions, and measures what they leave behind."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

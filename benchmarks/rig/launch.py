@@ -1,7 +1,5 @@
 """Starts a benchmark's cluster as a process with its own namespaces, and exchanges calls and results with it."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import signal
@@ -23,7 +21,7 @@ from rig import ROOT
 from rig.cluster import Setup
 from rig.cpu import CpuGroup, temporary_groups
 
-Call = Callable[..., Any]
+type Call = Callable[..., Any]
 """Calls the cluster's method of a name, with keyword arguments."""
 
 

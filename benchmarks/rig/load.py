@@ -1,7 +1,5 @@
 """Clients: open-loop ones that record each request, and closed-loop ones that measure a capacity."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import subprocess
@@ -16,7 +14,7 @@ from attrs import define
 from local_cluster import GATEWAY, OPERATOR_KEY
 
 TIMEOUT_SECONDS = 10
-Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+type Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 @define
@@ -62,7 +60,7 @@ async def _send(path: str, request: Request, idle: list[Connection]) -> None:
     try:
         async with asyncio.timeout(TIMEOUT_SECONDS):
             status = await _exchange(path, idle)
-    except (TimeoutError, ConnectionError, asyncio.IncompleteReadError):
+    except TimeoutError, ConnectionError, asyncio.IncompleteReadError:
         status = 0
     request.seconds = time.monotonic() - request.sent_at
     request.status = status

@@ -1,7 +1,5 @@
 """A node provider for the runtime manager, whose instances are the containers of a benchmark."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import local_cluster

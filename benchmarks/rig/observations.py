@@ -1,7 +1,5 @@
 """What the availability benchmark sees of a cluster at one moment."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Sequence

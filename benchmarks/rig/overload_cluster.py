@@ -1,7 +1,5 @@
 """The cluster of `overload.py`: it gets floods and healthy loads through a load balancer."""
 
-from __future__ import annotations
-
 import re
 import resource
 import sys

@@ -1,7 +1,5 @@
 """The loads of `overload.py`. All kinds of work share one route: see `slices/work/Hello.java` in the tests."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """A Prometheus server that scrapes the nodes and evaluates our alert rules."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import tempfile

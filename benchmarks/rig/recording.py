@@ -1,7 +1,5 @@
 """Everything that was observed around one fault, and the row of the table that summarizes it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from itertools import groupby, pairwise

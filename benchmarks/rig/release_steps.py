@@ -1,7 +1,5 @@
 """Times the steps of `app deploy` by the lines that it prints, so that earlier releases can be measured too."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The cluster of `releases.py`: it has a database and a load balancer, and its application changes under traffic."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

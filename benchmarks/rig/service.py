@@ -1,7 +1,5 @@
 """Builds a slice of ordinary size, with the demo's Maven project."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Builds the service in `benchmarks/shop/` once with Maven, and derives its releases from that build."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The cluster of `staging.py`: its nodes have the example's CPU quota and memory from their first second."""
 
-from __future__ import annotations
-
 import time
 
 from faults import repeating

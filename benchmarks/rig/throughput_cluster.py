@@ -1,7 +1,5 @@
 """The cluster of `throughput.py`: it saturates one node, and accounts for the CPU time of its container."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """The cluster of `workers.py`."""
 
-from __future__ import annotations
-
 import re
 import time
 from concurrent.futures import ThreadPoolExecutor

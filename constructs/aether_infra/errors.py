@@ -11,8 +11,6 @@ AetherInfraError          base class of errors from commands and configuration f
 Constructs raise `ValueError` for an invalid argument and `TypeError` for an unknown one.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from typing import ClassVar

@@ -6,7 +6,7 @@
 #
 # docs/how-to/manager.md lists the values of EXTRA and explains how to deploy the image.
 
-FROM python:3.13-slim AS build
+FROM python:3.14-slim AS build
 ARG EXTRA
 COPY pyproject.toml README.md CHANGELOG.md LICENSE package.json package-lock.json /source/
 COPY constructs /source/constructs
@@ -19,7 +19,7 @@ RUN python -m venv /opt/aether-infra \
     && /opt/aether-infra/bin/pip install --no-cache-dir \
         --constraint /source/constraints.txt "/source[$EXTRA]"
 
-FROM python:3.13-slim
+FROM python:3.14-slim
 COPY --from=build /opt/aether-infra /opt/aether-infra
 # User 1000 owns the journal's directory on every compute type.
 RUN useradd --uid 1000 --user-group --no-create-home --shell /usr/sbin/nologin aether \

@@ -1,7 +1,5 @@
 """The fixture of the simulated deployments."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from contextlib import closing

@@ -1,7 +1,5 @@
 """When a blueprint is sent again, and when it counts as serving or as failed."""
 
-from __future__ import annotations
-
 import time
 from unittest.mock import Mock
 

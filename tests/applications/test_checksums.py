@@ -3,8 +3,6 @@
 Otherwise an unchanged application would count as a new version, and replace the one that a rollback restores.
 """
 
-from __future__ import annotations
-
 import sys
 from types import SimpleNamespace
 

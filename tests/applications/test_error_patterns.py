@@ -1,7 +1,5 @@
 """Which patterns of `[errors]` reach the nodes. `tests/integration/node/test_maven_builds.py` has a real build."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from random import Random

@@ -1,7 +1,5 @@
 """Which addresses the CLI may move to."""
 
-from __future__ import annotations
-
 import pytest
 
 from aether_infra.applications.failover import find_peers

@@ -1,7 +1,5 @@
 """The lock and the failover of `app` commands, when nodes lag or are slow to reach."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Iterator

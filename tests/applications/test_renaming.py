@@ -1,7 +1,5 @@
 """A renamed slice calls only renamed slices, and still contains its original."""
 
-from __future__ import annotations
-
 import io
 import zipfile
 

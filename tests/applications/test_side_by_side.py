@@ -1,7 +1,5 @@
 """A new version starts beside the old one, unless that is unsafe, and exactly one version remains."""
 
-from __future__ import annotations
-
 import pytest
 from deployment_scenario import CLIENTS, SHOP, Scenario, build, deploy, write_files
 from faulty_aether import Behavior, Fault, FaultyCluster

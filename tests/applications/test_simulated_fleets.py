@@ -1,7 +1,5 @@
 """A worker in the load balancer runs some version of each application. If that is not the record, `status` fails."""
 
-from __future__ import annotations
-
 import io
 import random
 import zipfile

@@ -1,7 +1,5 @@
 """A node that cannot load a slice stops it nowhere else, with and without the repairs."""
 
-from __future__ import annotations
-
 import pytest
 from deployment_scenario import SHOP, Scenario, build, deploy
 from faulty_aether import ELECTION_SECONDS, LOGIN_FAILURE, Count

@@ -1,7 +1,5 @@
 """A standalone worker follows the core nodes' record, and keeps serving when it cannot."""
 
-from __future__ import annotations
-
 import pytest
 from deployment_scenario import OTHER, SHOP, Scenario, build, deploy
 from simulated_worker import SimulatedWorker

@@ -1,7 +1,5 @@
 """The rules of a deployment, in seeded scenarios with the faults that real nodes have shown."""
 
-from __future__ import annotations
-
 from collections import Counter
 from enum import Enum, auto
 

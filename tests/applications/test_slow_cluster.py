@@ -1,7 +1,5 @@
 """A cluster that lacks CPU delays an update, and does not fail it."""
 
-from __future__ import annotations
-
 import faulty_aether
 import pytest
 from deployment_scenario import CLIENTS, SHOP, Scenario, build, deploy

@@ -1,7 +1,5 @@
 """What a command does by itself when a change fails. No supervisor runs, because it would repair a mistake."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

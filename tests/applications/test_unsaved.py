@@ -1,7 +1,5 @@
 """A command names the core nodes that have not saved its change, and still succeeds."""
 
-from __future__ import annotations
-
 import pytest
 from deployment_scenario import SHOP, Scenario, build, deploy
 

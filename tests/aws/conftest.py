@@ -1,7 +1,5 @@
 """Fixtures that synthesize AWS stacks."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -11,7 +9,7 @@ import pytest
 from attrs import frozen
 from synthesis import synthesized_stacks
 
-Resources = dict[str, dict[str, Any]]
+type Resources = dict[str, dict[str, Any]]
 
 
 @frozen

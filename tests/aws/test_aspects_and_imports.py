@@ -1,7 +1,5 @@
 """What a team adds to our resources later: tags from an Aspect, and imports."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import jsii

@@ -1,7 +1,5 @@
 """What a team assigns to a resource stays, whatever it calls afterwards."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

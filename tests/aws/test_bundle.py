@@ -1,7 +1,5 @@
 """The bundle's bucket, and how the nodes on Fargate and EC2 depend on it."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any

@@ -1,7 +1,5 @@
 """Properties of the stacks that make configuration changes safe. `tests/integration/aws` applies such changes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Validation of `[cloud.aws]`: mistakes are reported before a deployment, and unusual valid values work."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The AWS constructs in a team's own stack."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

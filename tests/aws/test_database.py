@@ -1,7 +1,5 @@
 """The `Database` construct, and `[cloud.aws.database]`."""
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

@@ -1,7 +1,5 @@
 """What `doctor --account` says about hosted zones and certificates, with a fake AWS CLI."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path
@@ -29,7 +27,7 @@ VPC = (
     'vpc_id = "vpc-01234567"\nprivate_subnet_ids = ["subnet-0123456a", "subnet-0123456b"]\nallowed_cidrs = []'
 )
 OWN_TAGS = {"Tags": [{"Key": "aether-cluster", "Value": "shop"}]}
-Check = Callable[..., list[str]]
+type Check = Callable[..., list[str]]
 
 
 @pytest.fixture

@@ -1,7 +1,5 @@
 """Host names on AWS: their zones, records and certificates, and what the review says about them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

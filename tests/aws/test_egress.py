@@ -1,7 +1,5 @@
 """The rules for a VPC's own DNS servers, for a repeated security group, and for a login at the load balancer."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

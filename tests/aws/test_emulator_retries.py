@@ -1,7 +1,5 @@
 """The AWS emulator runs a request only once, even if the SDK repeats it."""
 
-from __future__ import annotations
-
 import pytest
 from fake_aws.retries import Replay
 from werkzeug.test import Client

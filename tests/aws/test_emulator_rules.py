@@ -1,7 +1,5 @@
 """The AWS emulator rejects the requests that AWS rejects."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cache, partial
 from typing import Any

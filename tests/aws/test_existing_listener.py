@@ -1,7 +1,5 @@
 """`listener_arn` and `rule_priority` in `aether.toml`: the stack, the other commands, and `doctor --account`."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Callable
@@ -138,7 +136,7 @@ def test_requirements_has_the_rules_of_the_load_balancers_group(capsys: pytest.C
     assert groups["load-balancer"]["ingress"] == []
 
 
-Doctor = Callable[..., list[str]]
+type Doctor = Callable[..., list[str]]
 EVERYTHING = {"Field": "path-pattern", "Values": ["/*"]}
 SAME_HOST = {"Field": "host-header", "Values": [HOST]}
 OTHER_HOST = {"Field": "host-header", "Values": ["blog.acme.dev"]}

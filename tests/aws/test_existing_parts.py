@@ -1,7 +1,5 @@
 """Existing roles, security groups and repositories, and the documents from which administrators create them."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator

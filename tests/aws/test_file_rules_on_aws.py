@@ -1,7 +1,5 @@
 """The AWS constructs report what `[cloud.aws]` rejects. Each test breaks several rules, to build few clusters."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from typing import Any

@@ -1,7 +1,5 @@
 """The constructs respect the team's ids, roles, providers and bindings, and the limits of AWS."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

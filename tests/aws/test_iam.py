@@ -1,7 +1,5 @@
 """IAM policies use only actions, condition keys and resource types that exist."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import iam

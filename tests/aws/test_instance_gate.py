@@ -1,7 +1,5 @@
 """The function that waits for a core node on EC2."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from itertools import count, repeat
 from types import SimpleNamespace

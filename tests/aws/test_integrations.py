@@ -1,7 +1,5 @@
 """A cluster in a team's stack: shared constructs, existing resources, and the usual integrations."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path
@@ -22,7 +20,7 @@ LISTENER = "arn:aws:elasticloadbalancing:eu-west-1:123456789012:listener/app/sha
 BOUNDARY = "arn:aws:iam::123456789012:policy/boundary"
 QUEUE = "arn:aws:sqs:eu-west-1:123456789012:orders"
 KEY = "arn:aws:kms:us-west-2:123456789012:key/1234abcd"
-Build = Callable[..., Any]
+type Build = Callable[..., Any]
 
 
 def fargate(scope: Any, name: str = "orders", **arguments: Any) -> aws.FargateCluster:

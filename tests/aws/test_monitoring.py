@@ -1,7 +1,5 @@
 """The metric math of alarms and scaling policies, when metrics are missing or late."""
 
-from __future__ import annotations
-
 import re
 from statistics import fmean
 from typing import Any

@@ -1,7 +1,5 @@
 """`doctor --account` prints the rules that the network ACLs of existing subnets lack."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 from unittest.mock import Mock

@@ -3,8 +3,6 @@
 Terraform creates independent resources in any order, so the dependency graph alone must guarantee this.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

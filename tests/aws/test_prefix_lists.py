@@ -1,7 +1,5 @@
 """Prefix lists as the clients of a load balancer, as for CloudFront."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The printed requirements are complete, and have a placeholder wherever a value is not certain."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """`doctor --account` judges the routes of existing subnets, and the clients in prefix lists."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import Mock
 

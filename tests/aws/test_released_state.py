@@ -4,8 +4,6 @@
 hashicorp/aws 5.100.0.
 """
 
-from __future__ import annotations
-
 import json
 import lzma
 from pathlib import Path

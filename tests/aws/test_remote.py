@@ -1,7 +1,5 @@
 """How the CLI reaches the management API of a cluster on AWS."""
 
-from __future__ import annotations
-
 import pytest
 from attrs import evolve
 

@@ -1,7 +1,5 @@
 """The review says what a change newly needs from existing roles and security groups."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The rollout gate against a small model of ECS and a cluster. Time passes only while the gate sleeps."""
 
-from __future__ import annotations
-
 import ast
 import json
 import subprocess

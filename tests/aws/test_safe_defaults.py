@@ -1,7 +1,5 @@
 """On AWS, no path takes keys over plain HTTP without consent, and no apply breaks what an earlier one has connected."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

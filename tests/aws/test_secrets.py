@@ -1,7 +1,5 @@
 """The permissions to read secrets, and the script that reads them on EC2."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from fnmatch import fnmatchcase

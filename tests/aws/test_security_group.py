@@ -1,7 +1,5 @@
 """The sources and destinations of security group rules."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The rules and alarms of a cluster whose load balancer also serves others."""
 
-from __future__ import annotations
-
 from fnmatch import fnmatchcase
 from itertools import product
 from pathlib import Path

@@ -1,7 +1,5 @@
 """IAM's simulator gets the context that a real request would have."""
 
-from __future__ import annotations
-
 import json
 from itertools import takewhile
 from typing import Any

@@ -1,7 +1,5 @@
 """Invariants of every AWS stack, which a snapshot update must not change."""
 
-from __future__ import annotations
-
 import ipaddress
 import json
 import re

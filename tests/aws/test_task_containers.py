@@ -1,7 +1,5 @@
 """A team changes the log driver, the dependencies and the volumes of Fargate's containers."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """When AWS announces the retirement of Fargate tasks, the core nodes are replaced one at a time."""
 
-from __future__ import annotations
-
 import json
 from datetime import datetime, timedelta
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The scripts and settings of a node reach its EC2 instance through SSM documents, and have room there."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import random

@@ -1,7 +1,5 @@
 """A new standalone worker on EC2 takes its predecessor's place only once it serves."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from math import inf

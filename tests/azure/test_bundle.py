@@ -1,7 +1,5 @@
 """The bundle of Azure VMs."""
 
-from __future__ import annotations
-
 import json
 import re
 from base64 import b64encode

@@ -3,8 +3,6 @@
 Source of the events: https://learn.microsoft.com/en-us/azure/virtual-machines/linux/scheduled-events
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """An autoscaled scale set is never empty, because Azure may then never add the first worker."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A cluster works in an existing subnet, or `doctor` says what the subnet needs."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable
@@ -17,7 +15,7 @@ from aether_infra.cli.options import load_preflight
 from aether_infra.clouds import load_config_text
 from aether_infra.cluster.networks import NOBODY
 
-Synthesize = Callable[[str], dict[str, Any]]
+type Synthesize = Callable[[str], dict[str, Any]]
 TABLE = f"{NETWORK}/routeTables/apps"
 GROUP = f"{NETWORK}/networkSecurityGroups/baseline"
 NAT = "userAssignedNATGateway"

@@ -1,7 +1,5 @@
 """The fake for Azure rejects what Azure rejects."""
 
-from __future__ import annotations
-
 from typing import Any
 from urllib.parse import urlsplit
 

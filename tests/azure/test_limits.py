@@ -1,7 +1,5 @@
 """Every stack stays within Azure's documented limits, so that a deployment does not fail halfway."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -12,7 +10,7 @@ from cloud_proxy import walk
 
 from aether_infra.clouds import load_config_text
 
-Synthesize = Callable[[str], dict[str, Any]]
+type Synthesize = Callable[[str], dict[str, Any]]
 
 NAMES: Final = {
     "application_security_group": r"[A-Za-z0-9][\w.-]{0,78}\w?",

@@ -1,7 +1,5 @@
 """The image, disks and hardware that follow from an Azure VM size."""
 
-from __future__ import annotations
-
 import pytest
 
 from aether_infra.azure.vm_sizes import data_device, default_image, disk_type, has_secure_boot, machine_kind

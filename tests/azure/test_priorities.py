@@ -1,7 +1,5 @@
 """A team's own security rules work beside the cluster's, and synthesis reports a collision that remains."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

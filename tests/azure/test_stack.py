@@ -1,7 +1,5 @@
 """The Azure stacks: the infrastructure, and the AKS-specific parts of the workload."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable
@@ -19,7 +17,7 @@ from aether_infra.manager.cloud_interface import read_settings
 from aether_infra.review.changes import review_change
 from configs import ROOT, with_workers
 
-Synthesize = Callable[[str | Path], dict[str, Any]]
+type Synthesize = Callable[[str | Path], dict[str, Any]]
 SUBSCRIPTION = 'subscription_id = "3f2504e0-4f89-41d3-9a0c-0305e82c3301"'
 IMAGE = 'cloud.image = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"'
 AKS = f"{IMAGE}\n[cloud.azure]\n{SUBSCRIPTION}\n"

@@ -1,7 +1,5 @@
 """Bindings for a fictional provider that uses every feature of the schema format."""
 
-from __future__ import annotations
-
 import importlib
 import json
 import sys
@@ -15,7 +13,7 @@ import pytest
 from aether_infra.bindgen.__main__ import main
 
 SCHEMA = Path(__file__).with_name("every.json")
-Document = dict[str, Any]
+type Document = dict[str, Any]
 
 
 @pytest.fixture(scope="session")

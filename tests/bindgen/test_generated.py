@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path
@@ -13,7 +11,7 @@ from aether_infra.errors import AetherInfraError
 
 EVERY = Path(__file__).with_name("every.json")
 
-Declare = Callable[[Callable[[Any], Any]], dict[str, Any]]
+type Declare = Callable[[Callable[[Any], Any]], dict[str, Any]]
 
 
 def minimal(every: ModuleType, scope: Any, id_: str = "widget", **more: Any) -> Any:

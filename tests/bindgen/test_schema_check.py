@@ -1,7 +1,5 @@
 """`schema_check` reports the same problems in Terraform JSON as Terraform does."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`tools/acceptance.py` against fake nodes and a fake AWS CLI. An integration test covers its Terraform steps."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`aether-infra doctor --account` on new accounts, with fake cloud CLIs."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -341,7 +339,7 @@ def test_the_workload_stack_needs_credentials_of_its_own(
 
 
 @pytest.mark.parametrize(
-    ("version", "accepted"), [("v18.20.0", False), ("v20.14.0", False), ("v20.15.0", True)]
+    ("version", "accepted"), [("v18.20.0", False), ("v25.9.0", False), ("v26.0.0", True)]
 )
 def test_node_must_be_recent_enough(version: str, monkeypatch: pytest.MonkeyPatch, *, accepted: bool) -> None:
     monkeypatch.setattr("aether_infra.cli.doctor.read_version", lambda _: version)

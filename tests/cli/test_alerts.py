@@ -1,7 +1,5 @@
 """The alert rules and the scrape configurations, checked by Prometheus's own `promtool`."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """`aether-infra app`, against fake nodes. `test_real_clusters.py` and `test_real_jars.py` run it against real ones."""
 
-from __future__ import annotations
-
 import io
 import json
 import random

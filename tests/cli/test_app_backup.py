@@ -1,7 +1,5 @@
 """`aether-infra app backup` and `app restore`, between two fake clusters."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import io
@@ -91,8 +89,7 @@ class Cluster:
         """Write the file, and unpack a copy of it."""
         assert self.app("backup", FILE) == 0
         with tarfile.open(FILE) as archive:
-            archive.extraction_filter = getattr(tarfile, "data_filter", None)  # new in Python 3.11.4
-            archive.extractall(COPY.parent)  # noqa: S202
+            archive.extractall(COPY.parent, filter="data")
 
     @property
     def running(self) -> set[bytes]:

@@ -1,7 +1,5 @@
 """What `app deploy` says about routes, builds and scripts, against fake nodes. Maven has built the JARs in `SHOP`."""
 
-from __future__ import annotations
-
 import io
 import json
 import re

@@ -1,7 +1,5 @@
 """The limit and the layout of a JAR depend on whether every node has the repairs."""
 
-from __future__ import annotations
-
 import threading
 import time
 from contextlib import ExitStack

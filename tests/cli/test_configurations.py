@@ -1,7 +1,5 @@
 """Commands that read, write and check configurations: `init`, `validate`, `schema`, `doctor` and `synth`."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

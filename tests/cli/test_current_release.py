@@ -1,7 +1,5 @@
 """`status` and `app` against the strict fake of the current Aether."""
 
-from __future__ import annotations
-
 import zipfile
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
@@ -13,7 +11,7 @@ from aether_infra.applications import attempt, responses, session
 from aether_infra.cli.main import run
 
 IDS = [f"node-{number}-r0000000{number}" for number in (1, 2, 3)]
-Cli = Callable[..., tuple[int, str]]
+type Cli = Callable[..., tuple[int, str]]
 
 
 @pytest.fixture

@@ -1,7 +1,5 @@
 """The order of operations in `deploy` and `destroy`, with a fake Terraform and fake cloud CLIs."""
 
-from __future__ import annotations
-
 import json
 import signal
 import socket

@@ -1,7 +1,5 @@
 """`aether-infra diagram`."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from xml.etree import ElementTree as ET

@@ -1,7 +1,5 @@
 """`aether-infra diff`: predicted replacements and their consequences."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping
@@ -17,7 +15,7 @@ from aether_infra.review.losses import review_plan
 from aether_infra.review.predict import predict_plans
 
 EXAMPLES = Path(__file__).parents[2] / "apps/examples"
-Resources = Mapping[str, Mapping[str, Any]]
+type Resources = Mapping[str, Mapping[str, Any]]
 
 
 def stack(resources: Resources) -> dict[str, Any]:

@@ -1,7 +1,5 @@
 """`aether-infra docs`, and the messages that send the user to it."""
 
-from __future__ import annotations
-
 import ast
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`aether-infra doctor` checks the executables and the context that a configuration's commands use."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from importlib import import_module

@@ -1,7 +1,5 @@
 """`aether-infra image push`, with a fake of Docker. `tests/integration/image/` uses the real one."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """`install-cdktf`, with the real npm and a local package in place of cdktf. See also `test_installation.py`."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

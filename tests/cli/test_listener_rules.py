@@ -1,7 +1,5 @@
 """`status` and `deploy` compare the cluster's listener rule with those of other teams."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

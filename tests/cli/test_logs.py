@@ -1,7 +1,5 @@
 """`aether-infra logs`, against the fake cloud CLIs."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Behaviour that all commands share."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """`aether-infra doctor --account` reports the permissions that the deploying principal lacks."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from http.server import HTTPServer
@@ -19,7 +17,7 @@ from aether_infra.cli.main import run
 from aether_infra.gcp.remote import preflight
 from aether_infra.kubernetes.remote.preflight import KubernetesPreflight
 
-Doctor = Callable[[str, dict[str, Any]], str]
+type Doctor = Callable[[str, dict[str, Any]], str]
 AZURE = '[cloud.azure]\nsubscription_id = "00000000-0000-0000-0000-000000000001"'
 GCP = '[cloud.gcp]\nproject = "shop-prod"'
 GOOGLE_LOGIN = "gcloud auth application-default print-access-token"

@@ -1,7 +1,5 @@
 """Invalid command lines give the right exit code and one message, and write nothing."""
 
-from __future__ import annotations
-
 import shlex
 import socket
 from pathlib import Path

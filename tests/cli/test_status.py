@@ -1,7 +1,5 @@
 """`aether-infra status`, against a fake node."""
 
-from __future__ import annotations
-
 import json
 import sys
 import threading

@@ -1,7 +1,5 @@
 """The day-two commands find a cluster through the output that its construct adds to a team's own stack."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

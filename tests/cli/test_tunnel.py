@@ -1,7 +1,5 @@
 """`aether-infra tunnel`, against the fake cloud CLIs."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import signal

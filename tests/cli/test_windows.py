@@ -1,7 +1,5 @@
 """Imitates what is different on Windows. `tests/integration/toolkit/test_windows.py` runs the commands under Wine."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

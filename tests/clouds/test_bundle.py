@@ -1,7 +1,5 @@
 """Every node of every compute type gets the same bundle with the repairs, whatever its settings are."""
 
-from __future__ import annotations
-
 import bz2
 import json
 import re
@@ -25,7 +23,7 @@ from aether_infra.cluster.api_keys import KEY_VARIABLES
 from aether_infra.errors import ConfigError, UsageError
 from configs import with_workers
 
-Tables = dict[str, Any]
+type Tables = dict[str, Any]
 LARGE_KB = {"aws": 50, "aws-ec2": 16, "azure-vm": 60, "digitalocean-vm": 35, "oracle-vm": 15}
 """Settings near the limits that the manual states. The other compute types take at least `DEFAULT_LARGE_KB`."""
 DEFAULT_LARGE_KB = 90

@@ -1,7 +1,5 @@
 """Every cluster class composes: two in one network, parts from another stack, a provider alias, unknown values."""
 
-from __future__ import annotations
-
 import json
 import re
 

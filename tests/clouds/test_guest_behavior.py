@@ -1,7 +1,5 @@
 """On Google Cloud, Azure, Oracle Cloud and DigitalOcean, constructs respect a team's code and the cloud's limits."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

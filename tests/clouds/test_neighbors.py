@@ -1,7 +1,5 @@
 """Clusters with similar names in one account own nothing together, and reach nothing of each other."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from fnmatch import fnmatchcase

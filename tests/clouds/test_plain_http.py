@@ -1,7 +1,5 @@
 """No default admits a client from the internet to plain HTTP, on any compute type."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """`push-image.sh` applies only the registry. Terraform then saves the outputs that refer to it and to nothing else."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -4,8 +4,6 @@ With `create_before_destroy`, the old object outlives a failed update. If its na
 revert creates another object of that name, and fails every time. Dependencies inherit the flag.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

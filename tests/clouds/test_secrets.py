@@ -1,7 +1,5 @@
 """The nodes' secrets, on every cloud that has a secret store."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

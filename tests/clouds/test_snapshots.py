@@ -4,8 +4,6 @@ One configuration per compute type has a full snapshot, and the others are diffs
 a diff against that of an existing Kubernetes cluster. Update the snapshots with `--snapshot-update`.
 """
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Callable, Iterator
 from functools import cache
@@ -34,7 +32,7 @@ from configs import BASIC_EXAMPLES, CONFIGS
 CLUSTER_NAME = "a-name-of-20-letters"
 """Every snapshot has this name, so that a diff shows only the other keys. It is not the default, which would hide a
 hard-coded name, and it has the maximum length, so that the snapshots show how names are shortened."""
-Flatten = Callable[[str], dict[str, Lines]]
+type Flatten = Callable[[str], dict[str, Lines]]
 
 
 class TextFile(SingleFileSnapshotExtension):

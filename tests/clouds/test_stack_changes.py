@@ -1,7 +1,5 @@
 """What teams do to a stack that is already deployed: unprotect a cluster, and repeat, reorder or add calls."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from functools import partial

@@ -3,8 +3,6 @@
 Terraform creates independent resources in any order, so the dependency graph must guarantee it.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Which keys enable workers, what that changes on each compute type, and how long a node waits for a request."""
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

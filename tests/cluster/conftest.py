@@ -1,7 +1,5 @@
 """Runs the supervisor's functions with every shell and awk that an image may have."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

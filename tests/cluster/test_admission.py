@@ -1,7 +1,5 @@
 """What the shipped admission starts and rejects, on a simulated node with a controlled clock. Times are in seconds."""
 
-from __future__ import annotations
-
 import random
 import subprocess
 from pathlib import Path

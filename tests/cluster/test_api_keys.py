@@ -1,7 +1,5 @@
 """Generating, merging and parsing API keys."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

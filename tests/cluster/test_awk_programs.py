@@ -1,7 +1,5 @@
 """Each awk program of the supervisor, as the nodes get it, with every awk of an image."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

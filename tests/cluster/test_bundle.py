@@ -1,7 +1,5 @@
 """The bundle is the same on every computer, and has what its sources say."""
 
-from __future__ import annotations
-
 import io
 import os
 import shutil

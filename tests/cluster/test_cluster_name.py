@@ -1,7 +1,5 @@
 """The error for an invalid cluster name says which rule it breaks."""
 
-from __future__ import annotations
-
 import re
 from random import Random
 

@@ -1,7 +1,5 @@
 """When the cluster port admits nodes without the cluster's secret: `guard-port.sh`, on the node `b` of three."""
 
-from __future__ import annotations
-
 import pytest
 
 PEERS = """

@@ -1,7 +1,5 @@
 """Whole rounds of the leader's supervisor, in virtual time, with files in place of the responses of its node."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

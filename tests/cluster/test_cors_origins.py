@@ -1,7 +1,5 @@
 """The entries of `cors_origins` become what a browser sends in its header `Origin`."""
 
-from __future__ import annotations
-
 import random
 import re
 

@@ -1,7 +1,5 @@
 """The strict fake rejects what upstream's documentation says that a node rejects, and serves the table of dialects."""
 
-from __future__ import annotations
-
 import pytest
 from current_aether import Api
 

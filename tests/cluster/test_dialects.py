@@ -1,7 +1,5 @@
 """The table of API dialects, in Python and as the shell sees it."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

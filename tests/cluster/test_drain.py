@@ -1,7 +1,5 @@
 """When the supervisor moves a node's clients away."""
 
-from __future__ import annotations
-
 import pytest
 
 from aether_infra.cluster.cluster import AetherCluster

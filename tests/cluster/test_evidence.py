@@ -1,7 +1,5 @@
 """The observers of the core nodes agree with the table of evidence in docs/supervisor.md."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess
@@ -131,7 +129,7 @@ def test_every_row_of_the_table_is_tested() -> None:
     assert TABLE.keys() == SITUATIONS.keys()
 
 
-# A Droplet's script has no room to close an error response, and leaves that to Python. Version 3.14 warns about it.
+# A Droplet's script has no room to close an error response, and leaves that to Python. Python warns about it.
 @pytest.mark.filterwarnings("ignore:Implicitly cleaning up <HTTPError:ResourceWarning")
 @pytest.mark.parametrize("row", SITUATIONS)
 @pytest.mark.linux

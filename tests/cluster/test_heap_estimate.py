@@ -1,7 +1,5 @@
 """How much of its heap of 512 MiB a node reports as used: `measure-heap.sh`."""
 
-from __future__ import annotations
-
 import pytest
 
 MEASURE = """

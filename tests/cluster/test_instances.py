@@ -3,8 +3,6 @@
 Real nodes of Aether 1.0.0-alpha list running instances as starting, and unloaded ones as active.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

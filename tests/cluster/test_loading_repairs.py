@@ -1,7 +1,5 @@
 """How a supervisor loads and reports the repairs. `integration/cluster/test_refused_starts.py` has whole containers."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """A core node finds out that it lacks the cluster's state."""
 
-from __future__ import annotations
-
 import pytest
 
 CLUSTER = r"""

@@ -1,7 +1,5 @@
 """Without the repairs, a JVM runs whatever becomes of this agent. `test_real_clusters.py` has its effect on a node."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 

@@ -1,7 +1,5 @@
 """A node says why it cannot start, and how much of its CPU limit it uses."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The facts that the supervisor collects about its own node, from which `decide-node.awk` then decides."""
 
-from __future__ import annotations
-
 import pytest
 
 JOINED = "size=3; create joined-once health/serving; reset_observations; state=connected"

@@ -1,7 +1,5 @@
 """What node b concludes from the views of its peers. `test_supervised_cluster.py` runs whole scenarios."""
 
-from __future__ import annotations
-
 import pytest
 
 JOINED = "size=3; create joined-once health/serving; reset_observations"

@@ -1,7 +1,5 @@
 """The CLI, the keeper and the standalone worker follow one protocol of releases."""
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import nullcontext

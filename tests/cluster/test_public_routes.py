@@ -1,7 +1,5 @@
 """The entries of `public_routes`, and the routes that they match."""
 
-from __future__ import annotations
-
 import random
 import re
 from itertools import product

@@ -1,7 +1,5 @@
 """The rule that decides whether a core node may stop."""
 
-from __future__ import annotations
-
 import pytest
 from quorum_cases import SIZES, all_cases
 

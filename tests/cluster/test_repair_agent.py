@@ -1,7 +1,5 @@
 """The repair agent changes everything or nothing. `tests/integration/repairs/` runs it on Aether's real classes."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

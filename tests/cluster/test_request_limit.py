@@ -1,7 +1,5 @@
 """`max_concurrent_requests`: its settings, and what the supervisor tells the repairs and learns from them."""
 
-from __future__ import annotations
-
 import json
 import tomllib
 

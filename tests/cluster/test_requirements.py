@@ -1,7 +1,5 @@
 """Which statements and rules cover which others. A wrong yes would let a deployment block its own cluster."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """While the number of core nodes changes, no node starts or restarts with a size that endangers the quorum."""
 
-from __future__ import annotations
-
 import pytest
 
 TOPOLOGY = 'read_topology() { look_up "$2" "$1" && echo "$found"; }'

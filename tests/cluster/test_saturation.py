@@ -1,7 +1,5 @@
 """When the core nodes count as saturated, and the advice."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, seed
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The supervisor's files share one namespace, so each one declares what it shares."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from pathlib import PurePosixPath

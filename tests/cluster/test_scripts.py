@@ -1,7 +1,5 @@
 """The shell scripts that run on VMs and in containers."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import tomllib

@@ -2,8 +2,6 @@
 
 # ruff: noqa: S311 - seeded test data
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from random import Random

@@ -1,7 +1,5 @@
 """The settings of a node, and the release of an image."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from typing import Any

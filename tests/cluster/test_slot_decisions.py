@@ -1,7 +1,5 @@
 """The decisions of a slot, given the state that all slots publish."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -1,7 +1,5 @@
 """One slot's supervisor, with functions in place of its node and of the other slots."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 

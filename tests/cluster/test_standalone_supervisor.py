@@ -1,7 +1,5 @@
 """What keeps standalone workers and core nodes apart, and what a core node cleans up."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """A node that is starting gets its turn, its time and its quiet."""
 
-from __future__ import annotations
-
 import pytest
 
 STARTING = {

@@ -1,7 +1,5 @@
 """What the supervisors of a cluster do together, in the situations that real nodes have shown."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

@@ -1,7 +1,5 @@
 """The supervisor's JSON reader, its decisions and its record, with every shell and awk that an image may have."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

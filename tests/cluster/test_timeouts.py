@@ -1,7 +1,5 @@
 """Each timeout of the supervisor has a name, governs the condition that it names, and adds up as the manual says."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

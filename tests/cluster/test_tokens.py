@@ -1,7 +1,5 @@
 """The format of tokens is that of the real toolkit, and one module knows it."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """How a VM observes the core nodes, and whether its update then restarts the node."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

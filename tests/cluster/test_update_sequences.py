@@ -1,7 +1,5 @@
 """The gates of Fargate, EC2 and Azure VMs in seeded sequences of updates and failures."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """How a VM gets its bundle, and what an update does when that fails. The system's services are fakes."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import time

@@ -1,7 +1,5 @@
 """How the shipped web repairs select a route, and check credentials. `tests/integration/` has real nodes."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import subprocess

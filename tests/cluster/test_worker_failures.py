@@ -1,7 +1,5 @@
 """The cause of a failed start, from a worker's events through its report to the CLI."""
 
-from __future__ import annotations
-
 import json
 import random
 

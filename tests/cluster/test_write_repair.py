@@ -1,7 +1,5 @@
 """A core node notices failing writes, and restarts for them only if nothing is lost."""
 
-from __future__ import annotations
-
 import pytest
 
 PROBE = """

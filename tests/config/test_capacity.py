@@ -1,7 +1,5 @@
 """Pods that may not fit on a Kubernetes node: an error if that is certain, and a warning if it is an estimate."""
 
-from __future__ import annotations
-
 import pytest
 
 from aether_infra.clouds import load_config_text

@@ -1,7 +1,5 @@
 """A datasource that would connect in another way than it says stops a synthesis, and each error's remedy works."""
 
-from __future__ import annotations
-
 import json
 import tomllib
 from base64 import b64encode

@@ -1,7 +1,5 @@
 """The documents generated from the table classes: JSON Schema, reference page, starter file and `validate --show`."""
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

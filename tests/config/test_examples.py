@@ -1,7 +1,5 @@
 """The examples can be deployed as they are."""
 
-from __future__ import annotations
-
 from datetime import date
 from pathlib import Path
 

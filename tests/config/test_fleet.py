@@ -1,7 +1,5 @@
 """Configurations that are deployed side by side."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

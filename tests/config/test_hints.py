@@ -1,7 +1,5 @@
 """A message never advises a value that would do harm."""
 
-from __future__ import annotations
-
 from datetime import date
 
 import pytest

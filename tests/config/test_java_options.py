@@ -1,7 +1,5 @@
 """Parsing of JVM options. The cases were verified with the Java 25 launcher."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Warnings about end-of-support dates depend only on the date that the caller passes."""
 
-from __future__ import annotations
-
 from datetime import date
 from pathlib import Path
 

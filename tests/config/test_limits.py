@@ -1,7 +1,5 @@
 """Cloud limits on the number of CIDR ranges."""
 
-from __future__ import annotations
-
 import json
 import re
 

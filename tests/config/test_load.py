@@ -1,7 +1,5 @@
 """Loading a configuration, and deriving the cluster from it."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import tomllib

@@ -1,7 +1,5 @@
 """Default sizes have room for a full heap, and smaller ones are accepted with a warning."""
 
-from __future__ import annotations
-
 import pytest
 from cdktf import App, TerraformStack
 

@@ -1,7 +1,5 @@
 """The exact errors and warnings for every configuration in `invalid.txt` and `valid.txt`."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Mapping
 from difflib import unified_diff

@@ -1,7 +1,5 @@
 """A removed key or release, and workers on a preview, get one error whose step leads to a valid configuration."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Unsafe settings stop a synthesis, each error's remedy works, and a deployed cluster can still be operated."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Environment references, misspelled names, and HTTP state addresses."""
 
-from __future__ import annotations
-
 import pytest
 
 from aether_infra.clouds import load_config_text

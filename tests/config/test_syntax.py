@@ -1,7 +1,5 @@
 """File encodings and TOML syntax errors."""
 
-from __future__ import annotations
-
 import tomllib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`dev` replaces sentences of other modules, so rewording one must not go unnoticed."""
 
-from __future__ import annotations
-
 import ast
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A build is deployed once, and only when it has finished."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from itertools import count

@@ -1,7 +1,5 @@
 """The URLs of `--database`."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from urllib.parse import quote
 

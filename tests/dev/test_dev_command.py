@@ -1,7 +1,5 @@
 """`aether-infra dev` with a fake of Java and of the node's API. `tests/integration/dev/` runs a real node."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """The JARs are downloaded once, from a server on loopback, and never used unless they are intact."""
 
-from __future__ import annotations
-
 import re
 import socket
 import threading

@@ -1,7 +1,5 @@
 """What a local node takes from `aether.toml`."""
 
-from __future__ import annotations
-
 import pytest
 from doc_pages import ROOT
 

@@ -1,7 +1,5 @@
 """The variables of `--env` and `--env-file`."""
 
-from __future__ import annotations
-
 import pytest
 
 from aether_infra.dev.local_variables import read_variables

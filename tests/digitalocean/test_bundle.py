@@ -1,7 +1,5 @@
 """The bundle of Droplets."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from hashlib import md5
 from pathlib import Path
@@ -21,7 +19,7 @@ from aether_infra.digitalocean.constructs.bundle import BundleStore
 from aether_infra.digitalocean.remote.preflight import DigitaloceanPreflight
 from aether_infra.terraform.builtin import read_block
 
-Synthesize = Callable[[str], dict[str, Any]]
+type Synthesize = Callable[[str], dict[str, Any]]
 VM = '[cloud.digitalocean]\ncompute = "vm"\nmax_nodes = 10\n'
 
 

@@ -1,7 +1,5 @@
 """DigitalOcean clusters in a shared network, across stacks and providers, and with a team's own resources."""
 
-from __future__ import annotations
-
 import re
 from ipaddress import IPv4Network
 from itertools import combinations

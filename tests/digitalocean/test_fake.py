@@ -1,7 +1,5 @@
 """The fake for DigitalOcean rejects what DigitalOcean rejects."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """The service with which Droplets share addresses and keys."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -208,7 +206,7 @@ RESPONSES = {
     "unreachable": URLError(TimeoutError()),
     "hangs": TimeoutError(),
 }
-RESPONSES["outside"].close()  # Otherwise, Python 3.14 warns when it exits.
+RESPONSES["outside"].close()  # Otherwise, Python warns when it exits.
 
 
 @pytest.mark.further(except_first=True)

@@ -1,7 +1,5 @@
 """DigitalOcean stacks match the recorded provider schema. Unlike `terraform validate`, this needs no provider."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

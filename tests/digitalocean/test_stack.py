@@ -1,7 +1,5 @@
 """The DigitalOcean stacks: the infrastructure, and the DOKS-specific parts of the workload."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -14,7 +12,7 @@ from aether_infra.config.fleet import check_fleet
 from aether_infra.review.predict import predict_plans
 from configs import ROOT, with_workers
 
-Synthesize = Callable[[str | Path], dict[str, Any]]
+type Synthesize = Callable[[str | Path], dict[str, Any]]
 IMAGE = 'cloud.image = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"'
 DOKS = f"{IMAGE}\n[cloud.digitalocean]\n"
 VM = f'{DOKS}compute = "vm"\n'

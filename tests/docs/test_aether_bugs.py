@@ -1,7 +1,5 @@
 """The list of Aether's bugs names exactly the repairs and checks of the code, each with a test that exists."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """The API reference is current, and has every public name and every argument of a cluster."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from importlib import import_module

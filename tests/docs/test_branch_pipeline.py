@@ -1,7 +1,5 @@
 """The documented pipeline gives every branch a cluster of its own. `test_branches.py` runs it on the emulator."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from pathlib import Path

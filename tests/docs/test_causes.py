@@ -1,7 +1,5 @@
 """The manual's table of problems follows `operations/causes.py` and the alert rules."""
 
-from __future__ import annotations
-
 import re
 
 import yaml

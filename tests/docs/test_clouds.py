@@ -1,7 +1,5 @@
 """Each cloud's page lists the prerequisites and costs of a first deployment."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

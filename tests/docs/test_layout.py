@@ -1,7 +1,5 @@
 """The repository follows the layout that the guide for contributors describes."""
 
-from __future__ import annotations
-
 import ast
 import re
 from configparser import ConfigParser

@@ -1,7 +1,5 @@
 """The settings, names and paths in the documentation match the code."""
 
-from __future__ import annotations
-
 import inspect
 import re
 import tomllib

@@ -1,7 +1,5 @@
 """The documented pipeline is safe as written. The tests in `tests/integration` run its commands with its policies."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

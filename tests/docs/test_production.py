@@ -1,7 +1,5 @@
 """The commands and settings of "Go to production" are valid. `tests/integration/aws/test_database.py` runs them."""
 
-from __future__ import annotations
-
 import tomllib
 from pathlib import Path
 from typing import Any

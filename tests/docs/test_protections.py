@@ -3,8 +3,6 @@
 These probes only find the guards. `tests/integration/provisioning/test_documented_mistakes.py` makes each mistake.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable
@@ -21,7 +19,7 @@ from aether_infra.clouds import load_config_text
 from aether_infra.cluster.names import DESTROY_GUARD
 from aether_infra.kubernetes import AetherWorkload, KubernetesProvider
 
-Stacks = list[dict[str, Any]]
+type Stacks = list[dict[str, Any]]
 
 
 def list_protected(stacks: Stacks) -> list[str]:

@@ -1,7 +1,5 @@
 """The file and the output in the README are those of a real run."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The manual explains every reason for which a supervisor restarts its node."""
 
-from __future__ import annotations
-
 import re
 
 from doc_pages import ROOT

@@ -1,7 +1,5 @@
 """The production examples and the table of features agree with what `tests/integration/service/` runs on real nodes."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pathlib import Path

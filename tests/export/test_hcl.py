@@ -1,7 +1,5 @@
 """`export` converts Terraform JSON to HCL."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """A new export keeps what the user has changed in the previous one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 

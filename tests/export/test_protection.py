@@ -1,7 +1,5 @@
 """The variable `protect` of an export controls what `cloud.protect` does."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

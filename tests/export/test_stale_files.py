@@ -1,7 +1,5 @@
 """A new export deletes only the files that the previous one wrote, and that nothing reads any more."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from aether_infra.export.stale_files import delete_stale_files

@@ -1,7 +1,5 @@
 """How the probe values of a second synthesis become variables."""
 
-from __future__ import annotations
-
 from aether_infra.export.module_variables import Variables
 
 VARIABLES = Variables(

@@ -5,8 +5,6 @@
 - `current_aether.py` is 1.0.0-rc4 and later.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import threading
@@ -22,9 +20,9 @@ from urllib.request import BaseHandler, Request
 from urllib.response import addinfourl
 
 ROLES = ("VIEWER", "OPERATOR", "ADMIN")
-Response = tuple[int, Any]
+type Response = tuple[int, Any]
 """A status, and JSON or bytes."""
-Handle = Callable[[str, str, str, bytes], Response]
+type Handle = Callable[[str, str, str, bytes], Response]
 """Responds to a method, a path, an API key and a body."""
 
 

@@ -16,8 +16,6 @@ With `runs_two_versions`, the nodes have the repairs in `bundle/java/repairs/`:
 - Stopping an instance leaves the other routes of its node (RemoteRoutes.java).
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

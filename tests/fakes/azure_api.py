@@ -1,7 +1,5 @@
 """A fake of Azure Resource Manager and Key Vault with an empty subscription. `azure_rules` validates the requests."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

@@ -4,8 +4,6 @@ Required fields, allowed values and ranges come from the models in Azure's compu
 generated from the specifications. `tests/azure/test_limits.py` has the rules for names and for other services.
 """
 
-from __future__ import annotations
-
 import re
 from base64 import b64decode
 from collections.abc import Callable, Mapping
@@ -18,7 +16,7 @@ from typing import Any
 
 from cloud_proxy import Document, require, walk
 
-Resources = Mapping[str, Document]
+type Resources = Mapping[str, Document]
 MODELS = {
     "a": "dns.RecordSet",
     "availabilitysets": "compute.AvailabilitySet",

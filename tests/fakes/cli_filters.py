@@ -1,7 +1,5 @@
 """Evaluates the selectors and filters of a cloud CLI call. Syntax that is not implemented here is an error."""
 
-from __future__ import annotations
-
 TYPE_CHECKING = False  # as in `cloud_cli`
 if TYPE_CHECKING:
     from typing import Any

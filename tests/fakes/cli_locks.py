@@ -1,7 +1,5 @@
 """The places in which the platforms store the operations lock, with each one's rule for concurrent writes."""
 
-from __future__ import annotations
-
 import os
 import sys
 

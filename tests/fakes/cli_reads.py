@@ -4,8 +4,6 @@ Sources: https://github.com/Azure/azure-rest-api-specs/issues/21221, https://git
 https://github.com/digitalocean/terraform-provider-digitalocean/issues/1605 (as of 2026-12).
 """
 
-from __future__ import annotations
-
 import sys
 
 TYPE_CHECKING = False  # as in `cloud_cli`

@@ -14,8 +14,6 @@ by the resource it names or by `*`, to its output. It also has these special ent
 `cli_filters` applies a call's selectors and filters to its output, and `cli_locks` stores the operations lock.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 

@@ -3,8 +3,6 @@
 The provider connects through a local proxy, which handles every request itself. All host names end in `.test`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import ssl
@@ -27,8 +25,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 from real_terraform import apply_and_check, assert_unchanged, drop_newer_arguments, find_mirror, terraform
 
-Document = dict[str, Any]
-Response = tuple[int, Any, dict[str, str]]
+type Document = dict[str, Any]
+type Response = tuple[int, Any, dict[str, str]]
 """Status, body and headers."""
 DELAY_SECONDS = 2
 

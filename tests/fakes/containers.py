@@ -1,7 +1,5 @@
 """Containers made of Linux namespaces: each has its own process tree and the directories of Aether's image."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess
@@ -66,7 +64,7 @@ def processes(container: int) -> list[int]:
     for process in found:
         try:
             children = Path(f"/proc/{process}/task/{process}/children").read_text(encoding="utf-8")
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             continue
         found += map(int, children.split())
     return found[1:]

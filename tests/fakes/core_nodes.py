@@ -4,8 +4,6 @@ Sources: the API references of ECS ("Service", "Task", "HealthCheck") and System
 "GetCommandInvocation"), as of 2026-12.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from copy import deepcopy
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Fake kubelets and core nodes that can fail. The real supervisor decides whether a pod is ready."""
 
-from __future__ import annotations
-
 from attrs import define, field, frozen
 from pod_supervisor import REVISION, SILENT, run_supervisor
 

@@ -1,7 +1,5 @@
 """A manager with an in-memory cloud and nodes, for tests in virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

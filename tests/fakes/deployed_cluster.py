@@ -1,7 +1,5 @@
 """A deployed cluster of each compute type: its configuration, its Terraform state, and the cloud CLI's responses."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Iterator, Mapping, Sequence

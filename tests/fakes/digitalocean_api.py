@@ -9,8 +9,6 @@ repository, it also validates requests against it: see `digitalocean_specificati
 # The handlers have one branch per request type, and `http.server` dictates their names.
 # ruff: noqa: C901, N815
 
-from __future__ import annotations
-
 import json
 import re
 import time
@@ -27,7 +25,7 @@ from digitalocean_specification import find_problems
 from emulators import serve
 from jsonschema import Draft202012Validator
 
-Document = dict[str, Any]
+type Document = dict[str, Any]
 
 
 def fields(required: str, **properties: Any) -> Document:

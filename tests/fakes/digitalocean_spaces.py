@@ -3,8 +3,6 @@
 Source: https://docs.digitalocean.com/reference/api/spaces/, and `digitalocean/spaces` in the provider.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from hashlib import md5
@@ -14,8 +12,8 @@ from uuid import uuid4
 DOMAIN = "spaces.test"
 """A bucket's host is `BUCKET.REGION.spaces.test`, so clients use the fake as their HTTP proxy."""
 REGIONS = ("ams3", "atl1", "blr1", "fra1", "lon1", "nyc3", "sfo2", "sfo3", "sgp1", "syd1", "tor1")
-Document = dict[str, Any]
-Response = tuple[int, bytes, dict[str, str]]
+type Document = dict[str, Any]
+type Response = tuple[int, bytes, dict[str, str]]
 
 
 def respond(

@@ -3,8 +3,6 @@
 No package ships it, so set `$DIGITALOCEAN_OPENAPI` to a checkout of https://github.com/digitalocean/openapi.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Tunnels, scripts and other processes still start the executable. `tests/remote/test_executables.py` uses real processes.
 """
 
-from __future__ import annotations
-
 import io
 import subprocess
 import threading
@@ -14,7 +12,7 @@ from typing import Any, TextIO
 
 from aether_infra.remote import executables
 
-Respond = Callable[[list[str], str, Mapping[str, str], TextIO], None]
+type Respond = Callable[[list[str], str, Mapping[str, str], TextIO], None]
 """Gets the arguments, the input and the environment, and writes the output. A failure raises `SystemExit`."""
 
 

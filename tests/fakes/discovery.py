@@ -1,7 +1,5 @@
 """Validates requests to Google against the discovery documents that `google-api-python-client` ships."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping

@@ -5,8 +5,6 @@
     https://docs.aws.amazon.com/AmazonECR/latest/userguide/image-tag-mutability.html
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -3,8 +3,6 @@
 It selects the tool by the name under which it is executed.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Fake ECS clients for the rollout gate. Each is also its clock: time passes only while the gate sleeps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -5,8 +5,6 @@ request without those credentials. The requests are those of `google.auth.comput
 `oci.auth.signers` and `botocore`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import socket

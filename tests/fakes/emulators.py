@@ -1,7 +1,5 @@
 """Runs a fake cloud API in a separate process."""
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

@@ -26,8 +26,6 @@ With `runs_two_versions`, the rules of `application_api.py` apply. A failure the
 the slice runs nowhere (Versions.rollBack), and a new leader stops the slices of a deleted one (Versions.removeOrphans).
 """
 
-from __future__ import annotations
-
 import heapq
 import io
 import itertools

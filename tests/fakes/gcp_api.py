@@ -8,8 +8,6 @@ documents or arrive before their dependencies. Requests that others depend on ar
 # The handlers have one branch per request type, and `http.server` dictates their names.
 # ruff: noqa: C901, N815, PLR0912
 
-from __future__ import annotations
-
 import json
 import re
 import time
@@ -22,7 +20,7 @@ import gcp_storage
 from discovery import find_problems
 from emulators import serve
 
-Document = dict[str, Any]
+type Document = dict[str, Any]
 RESOURCES: dict[str, Document] = {}
 """Every resource by its path, such as `projects/shop/global/networks/shop`."""
 POLICIES: dict[str, Document] = {}

@@ -1,7 +1,5 @@
 """A fake of Google Cloud's Resource Manager API."""
 
-from __future__ import annotations
-
 import json
 from http.server import BaseHTTPRequestHandler
 

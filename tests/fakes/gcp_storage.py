@@ -1,7 +1,5 @@
 """The part of Google's fake that is Cloud Storage. Source: https://cloud.google.com/storage/docs/json_api/v1."""
 
-from __future__ import annotations
-
 import json
 import re
 from base64 import b64encode
@@ -9,8 +7,8 @@ from email import message_from_bytes
 from hashlib import md5
 from typing import Any
 
-Document = dict[str, Any]
-Response = tuple[int, Document]
+type Document = dict[str, Any]
+type Response = tuple[int, Document]
 NAME = r"(?!goog|.*g(?:oo|00)gle)[a-z0-9][a-z0-9_-]{1,61}[a-z0-9]"
 """Source: https://cloud.google.com/storage/docs/buckets#naming."""
 TIME = "2026-01-01T00:00:00Z"

@@ -1,7 +1,5 @@
 """A client that keeps its connections, as production clients and load balancers do."""
 
-from __future__ import annotations
-
 import urllib3
 
 

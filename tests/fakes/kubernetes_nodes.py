@@ -1,7 +1,5 @@
 """Fake nodes, volumes and load balancers for a real Kubernetes control plane."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress

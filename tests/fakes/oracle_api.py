@@ -1,7 +1,5 @@
 """A fake of Oracle Cloud's APIs. `oracle_rules` validates the requests."""
 
-from __future__ import annotations
-
 import re
 import time
 from itertools import count

@@ -4,8 +4,6 @@ Operations, required fields and allowed values come from Oracle's SDK, which is 
 `tests/oracle/test_limits.py` has the rules for names and counts.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Mapping
@@ -16,7 +14,7 @@ from ipaddress import IPv4Address, IPv4Network
 
 from cloud_proxy import Document, RejectedError, require, walk
 
-Resources = Mapping[str, Document]
+type Resources = Mapping[str, Document]
 MAX_METADATA_BYTES = 32000
 """Source: the model `LaunchInstanceDetails`."""
 CONDITION = r"(?:request|target)\.[\w.-]+ = '[^']+'"

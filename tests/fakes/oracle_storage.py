@@ -3,8 +3,6 @@
 Source: https://docs.oracle.com/en-us/iaas/Content/Object/Tasks/usingversioning.htm, and the SDK's `delete_bucket`.
 """
 
-from __future__ import annotations
-
 import re
 from base64 import b64encode
 from hashlib import md5

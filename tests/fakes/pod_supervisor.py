@@ -1,7 +1,5 @@
 """Runs functions of the real supervisor in a core node's pod. Only the responses of its peers are fake."""
 
-from __future__ import annotations
-
 import subprocess
 from functools import cache
 from pathlib import Path

@@ -3,8 +3,6 @@
 Importing `json` takes twice as long as starting Python, because it needs `re`. These functions call its C accelerator.
 """
 
-from __future__ import annotations
-
 from _json import encode_basestring_ascii, make_encoder, make_scanner
 
 TYPE_CHECKING = False
@@ -25,7 +23,7 @@ def loads(text: str) -> Any:
         value, end = make_scanner(_Settings)(text, 0)
         if not text[end:].strip(" \t\r\n"):
             return value
-    except (StopIteration, SystemError, ValueError):  # The accelerator needs `json` to report an error.
+    except StopIteration, SystemError, ValueError:  # The accelerator needs `json` to report an error.
         pass
     return __import__("json").loads(text)
 

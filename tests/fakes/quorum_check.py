@@ -1,7 +1,5 @@
 """Runs the real `check-quorum.sh` on a VM whose Docker and network are shell functions."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Mapping
 

@@ -3,8 +3,6 @@
 Only tags that really reach a resource count: its own, and the provider's defaults where the provider documents them.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any

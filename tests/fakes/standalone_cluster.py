@@ -1,7 +1,5 @@
 """A manager with standalone workers, for tests in virtual time. Like real nodes, these report their CPU late."""
 
-from __future__ import annotations
-
 import asyncio
 from math import inf
 from typing import Any

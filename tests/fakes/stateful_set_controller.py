@@ -6,8 +6,6 @@ one. The tests with a real control plane check each deletion against the rule of
 Source: https://github.com/kubernetes/kubernetes/blob/v1.37.0/pkg/controller/statefulset/stateful_set_control.go
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from core_pods import Pod

@@ -8,8 +8,6 @@ Formats: https://developer.hashicorp.com/terraform/internals/json-format and
 https://developer.hashicorp.com/terraform/internals/machine-readable-ui
 """
 
-from __future__ import annotations
-
 import os
 import sys
 

@@ -13,8 +13,6 @@ A request needs the header that the real service demands. Sources:
     https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html
 """
 
-from __future__ import annotations
-
 import hmac
 import json
 import re

@@ -1,7 +1,5 @@
 """The bundle of Compute Engine VMs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 
@@ -12,7 +10,7 @@ from stack_order import find_dependencies
 from aether_infra.bundle.archive import digest_bundle
 from aether_infra.terraform.user_data import OversizedUserDataError
 
-Synthesize = Callable[[str], dict[str, Any]]
+type Synthesize = Callable[[str], dict[str, Any]]
 VM = '[cloud.gcp]\ncompute = "vm"\nproject = "my-project"\nmax_nodes = 10\n'
 
 

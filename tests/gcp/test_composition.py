@@ -1,7 +1,5 @@
 """Google Cloud clusters in a shared network, across stacks and providers, and with a team's own resources."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Constructs in a team's own stack."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """No client on the internet reaches a cluster on Google Cloud in plain HTTP, unless its owner accepts that."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 
@@ -18,7 +16,7 @@ from aether_infra.gcp.config import GcpConfig
 from aether_infra.review.predict import predict_plans
 from aether_infra.terraform.moves import move_construct
 
-Synthesize = Callable[[str], dict[str, Any]]
+type Synthesize = Callable[[str], dict[str, Any]]
 GKE = '[cloud.gcp]\nproject = "my-project"\n'
 VM = f'{GKE}compute = "vm"\n'
 DOMAIN = '[cloud]\ndomain = "shop.acme.io"\n'

@@ -1,7 +1,5 @@
 """The fake for Google Cloud rejects what Google rejects."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

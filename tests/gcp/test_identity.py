@@ -1,7 +1,5 @@
 """The GKE clusters of one project cannot read each other's secrets."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

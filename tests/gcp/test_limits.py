@@ -4,8 +4,6 @@ Unless noted, a rule comes from the API's discovery document, such as
 https://compute.googleapis.com/$discovery/rest?version=v1 (as of 2025-07).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The autohealing port of a Compute Engine VM."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from vm_scripts import run_script

@@ -1,7 +1,5 @@
 """A role binding that two clusters could both create belongs to one of them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The Google Cloud stacks: the infrastructure, and the GKE-specific parts of the workload."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable
@@ -25,7 +23,7 @@ from aether_infra.terraform.replacement import UNIQUE_SUFFIX
 from configs import CONFIGS, with_workers
 
 ROOT = Path(__file__).parents[2]
-Synthesize = Callable[[str | Path], dict[str, Any]]
+type Synthesize = Callable[[str | Path], dict[str, Any]]
 GKE = 'cloud.gcp = { project = "my-project" }'
 VM = """
 [cloud]

@@ -1,7 +1,5 @@
 """The stacks of all configurations for an existing Kubernetes cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -10,7 +8,7 @@ import pytest
 
 from configs import configs_of
 
-Document = dict[str, Any]
+type Document = dict[str, Any]
 CONFIGS = configs_of("kubernetes")
 
 

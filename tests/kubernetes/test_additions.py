@@ -1,7 +1,5 @@
 """What a team adds to the Kubernetes constructs keeps our defaults, and we keep theirs."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

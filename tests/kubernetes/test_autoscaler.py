@@ -1,7 +1,5 @@
 """The autoscaler has a target that workers can reach, and says if it cannot work."""
 
-from __future__ import annotations
-
 import json
 import re
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """`[cloud.kubernetes]`: the target cluster, and keys that have no effect."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

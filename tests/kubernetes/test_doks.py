@@ -1,7 +1,5 @@
 """The load balancer in front of the node ports of DOKS."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

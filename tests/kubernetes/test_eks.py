@@ -1,7 +1,5 @@
 """Node groups, storage and authentication on EKS."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """No client on the internet reaches a Service in plain HTTP, unless its owner accepts that."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

@@ -1,14 +1,12 @@
 """The runtime manager in a Kubernetes cluster."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any
 
 import pytest
 
-Document = dict[str, Any]
+type Document = dict[str, Any]
 
 
 @pytest.fixture

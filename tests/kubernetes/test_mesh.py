@@ -1,7 +1,5 @@
 """The network policies admit the tunnel of a mesh that the pods declare, and only from their clients."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """When the supervisor reports a core node's pod as ready, which decides what Kubernetes stops."""
 
-from __future__ import annotations
-
 import pytest
 from pod_supervisor import REVISION, SILENT, UNNAMED, run_supervisor
 from quorum_cases import SIZES, distinct_cases

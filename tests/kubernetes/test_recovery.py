@@ -1,7 +1,5 @@
 """The next step for a pod without its host, zone or volume. `test_real_pods.py` follows these steps."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """The data volumes on the clouds whose workload stack has its own storage class."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

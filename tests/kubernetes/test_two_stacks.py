@@ -1,7 +1,5 @@
 """Configuration changes that affect both a cloud's stack and its workload stack, in either deployment order."""
 
-from __future__ import annotations
-
 import pytest
 from edit_cost import compare, cost_of
 from edits import ABSENT, Example

@@ -1,7 +1,5 @@
 """A pinned Kubernetes version is a minimum. `tests/integration/kubernetes` evaluates the expressions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

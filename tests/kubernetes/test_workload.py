@@ -1,7 +1,5 @@
 """The nodes in a Kubernetes cluster."""
 
-from __future__ import annotations
-
 import json
 import re
 from functools import cache
@@ -20,7 +18,7 @@ from aether_infra.kubernetes.constructs.metrics_server import MetricsServer
 from aether_infra.kubernetes.pools import SPOT_POOL, on_pool
 from aether_infra.review.predict import predict_plans
 
-Document = dict[str, Any]
+type Document = dict[str, Any]
 OLDEST_KUBERNETES = "1.32"
 """The oldest version that the managed clouds still run (as of 2026-11)."""
 

@@ -1,7 +1,5 @@
 """The management API client survives malformed, slow and oversized responses."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator, Callable

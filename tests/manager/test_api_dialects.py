@@ -1,7 +1,5 @@
 """The manager identifies the nodes' API by probing, and does no harm if it does not recognize it."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """AWS behavior that moto does not model: client tokens, DNS names and error classification."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """Scaling decisions and the control loop."""
 
-from __future__ import annotations
-
 import asyncio
 from random import Random
 from typing import Any

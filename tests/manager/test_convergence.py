@@ -5,8 +5,6 @@ nodes become unreachable, instances vanish and the manager is killed. Meanwhile 
 activates nodes, and changes the number of workers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

@@ -1,7 +1,5 @@
 """The manager resumes from its journal after a crash."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What the manager concludes from the files on a health port."""
 
-from __future__ import annotations
-
 import httpx
 import pytest
 from hypothesis import given, seed, settings

@@ -1,14 +1,10 @@
 """The manager verifies the Kubernetes API's certificate, and accepts the CAs of older clusters."""
 
-from __future__ import annotations
-
 import ssl
-import sys
 import threading
 from datetime import UTC, datetime, timedelta
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -50,9 +46,6 @@ def certify(name: str, key: ec.EllipticCurvePrivateKey, authority_key: ec.Ellipt
 def test_only_the_right_host_with_the_clusters_ca_is_accepted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, host: str, *, trusted: bool
 ) -> None:
-    # The manager's image has Python 3.13, on which urllib3 verifies certificates strictly.
-    newer = SimpleNamespace(**vars(sys) | {"version_info": max(sys.version_info[:2], (3, 13))})
-    monkeypatch.setattr("urllib3.util.ssl_.sys", newer)
     authority, key = (ec.generate_private_key(ec.SECP256R1()) for _ in range(2))
     private = key.private_bytes(PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
     (tmp_path / "ca.pem").write_bytes(certify("kubernetes", authority, authority))

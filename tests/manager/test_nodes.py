@@ -1,7 +1,5 @@
 """The `NodeProvider` contract, tested against each cloud's fake API."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Iterator
 from functools import partial

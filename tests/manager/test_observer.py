@@ -1,7 +1,5 @@
 """The observer's selection of nodes."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """The effects of operations on a cluster, and the requests that are rejected."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

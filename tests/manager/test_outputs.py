@@ -1,7 +1,5 @@
 """The `runtime` output is compatible between older and newer stacks and managers."""
 
-from __future__ import annotations
-
 import json
 import sys
 from importlib import import_module

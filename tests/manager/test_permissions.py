@@ -1,7 +1,5 @@
 """Instance and function roles allow the calls that their code makes. `test_nodes.py` covers the manager's role."""
 
-from __future__ import annotations
-
 from base64 import b64decode
 from pathlib import Path
 from typing import Any

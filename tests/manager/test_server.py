@@ -1,7 +1,5 @@
 """Black-box tests of the HTTP API: behavior, authorization and request limits."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import socket

@@ -1,7 +1,5 @@
 """The manager's resources use machine types, permissions and sizes that exist on each cloud."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

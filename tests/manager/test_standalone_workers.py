@@ -1,7 +1,5 @@
 """The manager scales and repairs standalone workers. It has no cooldowns here, so they hide no wrong decision."""
 
-from __future__ import annotations
-
 import asyncio
 from math import inf
 from typing import Any

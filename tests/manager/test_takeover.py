@@ -1,7 +1,5 @@
 """A manager that is enabled on a running cluster terminates the autoscaler's workers only after its own serve."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

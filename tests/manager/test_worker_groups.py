@@ -1,7 +1,5 @@
 """Workers that predate the manager are terminated by emptying their group, which would replace a single instance."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import boto3

@@ -1,7 +1,5 @@
 """`key admit` succeeds only once every core node has confirmed that its cluster port is open."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

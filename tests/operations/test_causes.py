@@ -1,7 +1,5 @@
 """`status` names the problems that the supervisors report."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

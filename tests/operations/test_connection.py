@@ -1,7 +1,5 @@
 """A command that cannot reach the management URL uses a tunnel."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """`status`, `deploy` and `logs` say why a node does not start or is not ready."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

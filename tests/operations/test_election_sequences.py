@@ -1,7 +1,5 @@
 """The CLI's verdicts in seeded sequences of crashes, elections and failed requests, in virtual time."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """`status` combines Aether's view of a cluster with the platform's."""
 
-from __future__ import annotations
-
 import shlex
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """The lock of restarts and key rotations, on each platform."""
 
-from __future__ import annotations
-
 import threading
 import time
 from queue import Queue

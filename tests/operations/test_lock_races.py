@@ -1,7 +1,5 @@
 """The lock of restarts when commands compete or the platform fails, in virtual time."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from contextlib import AbstractContextManager

@@ -1,7 +1,5 @@
 """What the CLI concludes from the nodes' reports of their repairs."""
 
-from __future__ import annotations
-
 from random import Random
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """`status` lists each recent restart once, with its reason."""
 
-from __future__ import annotations
-
 import random
 import time
 from datetime import UTC, datetime

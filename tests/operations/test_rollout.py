@@ -1,7 +1,5 @@
 """`restart` and `key rotate`, against a model of nodes that read their keys when they start."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """`status` compares the views of all core nodes, and `restart` never trusts that of a minority."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, nullcontext

@@ -1,7 +1,5 @@
 """`status` and `deploy` do not present old evidence as the cluster's current state."""
 
-from __future__ import annotations
-
 import sys
 import time
 from contextlib import nullcontext

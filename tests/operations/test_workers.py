@@ -1,7 +1,5 @@
 """`status`, `logs`, `deploy` and `--url` with standalone workers, which Aether does not list."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime, timedelta
 from typing import Any

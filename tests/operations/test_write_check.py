@@ -1,7 +1,5 @@
 """The test write of `status` does not meet a core node that is starting."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,14 +1,12 @@
 """The bundle of Oracle Cloud's instances."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 
 from stack_json import policy_statements, resources
 from stack_order import find_dependencies
 
-Synthesize = Callable[[str], dict[str, Any]]
+type Synthesize = Callable[[str], dict[str, Any]]
 VM = """
 [cloud.oracle]
 compartment_id = "ocid1.compartment.oc1..example"

@@ -1,7 +1,5 @@
 """The fake for Oracle Cloud rejects what Oracle rejects."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

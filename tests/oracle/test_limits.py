@@ -1,7 +1,5 @@
 """Every stack stays within Oracle Cloud's documented limits, so that a deployment does not fail halfway."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable
@@ -10,7 +8,7 @@ from typing import Any, Final
 import pytest
 from stack_json import policy_statements
 
-Synthesize = Callable[[str], dict[str, Any]]
+type Synthesize = Callable[[str], dict[str, Any]]
 
 NAMES: Final = {
     ("core_subnet", "dns_label"): r"[A-Za-z][A-Za-z0-9]{0,14}",

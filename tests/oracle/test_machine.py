@@ -1,7 +1,5 @@
 """The boot scripts of Oracle Cloud instances."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Versions, sizes, timeouts and tags on OKE."""
 
-from __future__ import annotations
-
 from datetime import date
 from typing import Any
 

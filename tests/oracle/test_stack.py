@@ -1,7 +1,5 @@
 """The Oracle Cloud stacks: the infrastructure, and the OKE-specific parts of the workload."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from itertools import pairwise
@@ -18,7 +16,7 @@ from aether_infra.errors import ConfigError
 from aether_infra.review.changes import review_change
 from configs import ROOT, with_workers
 
-Synthesize = Callable[[str | Path], dict[str, Any]]
+type Synthesize = Callable[[str | Path], dict[str, Any]]
 OKE = """\
 cloud.image = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
 [cloud.oracle]

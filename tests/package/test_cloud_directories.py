@@ -1,7 +1,5 @@
 """Everything that is specific to a cloud lives in its directory, so that a new cloud needs no changes elsewhere."""
 
-from __future__ import annotations
-
 import ast
 import json
 import re

@@ -3,8 +3,6 @@
 A command may ask for more, but must work without it.
 """
 
-from __future__ import annotations
-
 import json
 import tomllib
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """A snapshot of the permissions to plan and to deploy. A new permission needs an upgrade step in the changelog."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,17 +1,17 @@
 """A caller can import every type of this package that a public signature mentions."""
 
-from __future__ import annotations
-
 import inspect
 import re
 import sys
+from annotationlib import Format
 from collections.abc import Iterator
 from importlib import import_module
-from typing import Any, get_args
+from typing import Any
 
 import pytest
 
 from aether_infra.clouds import CLOUDS
+from aether_infra.config.type_options import list_options
 
 PACKAGES = ["aether_infra", *(f"aether_infra.{cloud}" for cloud in CLOUDS)]
 
@@ -36,8 +36,8 @@ def list_functions(export: Any) -> Iterator[Any]:
 
 def list_own_types(function: Any) -> Iterator[type]:
     names = vars(sys.modules[function.__module__])
-    for name in re.findall(r"\w+", str(inspect.signature(function))):
-        for each in get_args(names.get(name)) or [names.get(name)]:
+    for name in re.findall(r"\w+", str(inspect.signature(function, annotation_format=Format.STRING))):
+        for each in list_options(names.get(name)):
             if inspect.isclass(each) and re.match(r"aether_infra\.(?!\w+\.bindings)", each.__module__):
                 yield each
 

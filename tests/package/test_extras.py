@@ -1,7 +1,5 @@
 """The command that a message gives for a missing extra. `test_installation.py` runs it with each installer."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Snapshots of the priorities, ports and names that users cannot take. A new one needs an upgrade step."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """The manager's image has only one cloud's extra, whereas the tests have every package."""
 
-from __future__ import annotations
-
 import ast
 import sys
 from functools import cache

@@ -1,7 +1,5 @@
 """`make test` runs every row of the tables that decide whether a node stops, serves or loses data."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

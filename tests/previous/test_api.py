@@ -3,8 +3,6 @@
 `make record` writes `names.txt` and `keys.json`. `releases.toml` lists the intended differences.
 """
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """The progress of an apply names nodes and resources in words."""
 
-from __future__ import annotations
-
 import json
 from unittest.mock import Mock
 

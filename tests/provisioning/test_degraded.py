@@ -1,7 +1,5 @@
 """`deploy` blocks the restart of a working core node while another is not up, where the stack cannot."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import nullcontext
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """`destroy` disables deletion protection without applying anything else."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

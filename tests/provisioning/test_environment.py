@@ -1,7 +1,5 @@
 """Each of Terraform's variables is honored, or rejected by name."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

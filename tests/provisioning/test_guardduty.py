@@ -4,8 +4,6 @@ The fake account follows the EC2 API reference (as of 2027-01): `DeleteVpcEndpoi
 response, and `DeleteSecurityGroup` fails with `DependencyViolation` while a network interface uses the group.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path
@@ -65,7 +63,7 @@ ANSWERS = ADDED | {
     DELETE_ENDPOINT: {"Unsuccessful": []},
     DELETE_GROUP: {},
 }
-Destroy = Callable[..., int]
+type Destroy = Callable[..., int]
 
 
 def write_stack(_configs: object, directory: Path, _clouds: object) -> list[str]:

@@ -1,7 +1,5 @@
 """A signal ends Terraform promptly, and never costs a local state. `test_remedies.py` does this with the real one."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """`deploy` keeps the repairs while a JAR needs them. `test_remedies.py` has the same with real Terraform."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """With `output` in `cdktf.json`, `cdktf` and `aether-infra` use the same local state."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

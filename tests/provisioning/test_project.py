@@ -1,7 +1,5 @@
 """Commands find the configuration, its local state and its output directory from any directory."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

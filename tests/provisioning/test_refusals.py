@@ -1,7 +1,5 @@
 """No refusal of `deploy` or `destroy` bypasses `refusals.py`, whose functions `test_remedies.py` must all reach."""
 
-from __future__ import annotations
-
 import ast
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`deploy` stops before a plan that needs more from existing roles or groups, unless a read shows that it is there."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """The search for a cluster finds what its stack creates, and nothing of a cluster with a similar name."""
 
-from __future__ import annotations
-
 import json
 import lzma
 from functools import cache, partial

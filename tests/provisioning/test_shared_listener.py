@@ -1,7 +1,5 @@
 """`deploy` stops before its listener rule would take the host name of another service."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """On every cloud, the identifiers in the state are compared with the place that the provider reaches."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext

@@ -1,7 +1,5 @@
 """The output of a team's own stack names a release that this version may not know."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`deploy` keeps a certificate's validation record, and applies nothing that the operator has not confirmed."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import MagicMock, Mock
 

@@ -1,7 +1,5 @@
 """Commands reach the keys and the management API of exactly the selected cluster, on every compute type."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Child programs run without interactive preferences, and their failures and delays are explained."""
 
-from __future__ import annotations
-
 import queue
 import shutil
 import sys

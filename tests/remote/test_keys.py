@@ -1,7 +1,5 @@
 """The cloud CLI calls that store new keys."""
 
-from __future__ import annotations
-
 import pytest
 from deployed_cluster import ARN, Deployment
 

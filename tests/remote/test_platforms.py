@@ -1,7 +1,5 @@
 """What each platform is asked: where the cluster lives, which nodes run, and the manager's workers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

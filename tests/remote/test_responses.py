@@ -1,7 +1,5 @@
 """The output of a cloud CLI becomes typed objects, or one error that reveals no value."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The cloud CLI calls that restart nodes."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The review says when fewer workers serve."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The clouds' `review.toml` and `replacement.json` files are found and used."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from importlib.resources import files

@@ -1,7 +1,5 @@
 """Selected configuration changes are either rejected or harmless, and `diff` reports which."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -3,8 +3,6 @@
 One test makes all checks, because synthesis is the expensive part.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import suppress

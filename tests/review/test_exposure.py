@@ -1,7 +1,5 @@
 """The review reports a wider list of public routes or origins as new exposure, and a narrower one not."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

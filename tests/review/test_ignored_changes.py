@@ -1,7 +1,5 @@
 """A predicted plan ignores exactly the values that `ignore_changes` names."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

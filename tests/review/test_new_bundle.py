@@ -1,7 +1,5 @@
 """A new bundle is a rolling update in plain words, and so is the upgrade from the stacks of 0.14.0."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The review tells node pools with core nodes from those without by their label."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The review blocks a plan in which nodes lose access to a secret before they are updated."""
 
-from __future__ import annotations
-
 import json
 from copy import deepcopy
 from typing import Any

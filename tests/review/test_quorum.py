@@ -1,7 +1,5 @@
 """Which plans stop so many core nodes that the review must call them destructive."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest
@@ -16,7 +14,7 @@ UPDATE = ("update",)
 DELETE = ("delete",)
 REPLACE = ("delete", "create")
 CREATE_FIRST = ("create", "delete")
-Actions = tuple[str, ...]
+type Actions = tuple[str, ...]
 
 
 def change(address: str, actions: Actions, before: Any, after: Any = None, **more: Any) -> ResourceChange:

@@ -1,7 +1,5 @@
 """The report shows what a change does, in the operator's terms. Update the snapshots with `--snapshot-update`."""
 
-from __future__ import annotations
-
 import gzip
 from base64 import b64encode
 from random import Random

@@ -1,7 +1,5 @@
 """The review learns what a resource is for from the stack, whatever the ids of its constructs are."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

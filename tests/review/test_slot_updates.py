@@ -1,7 +1,5 @@
 """`diff` reports a whole-cluster restart on the Aether releases whose core nodes cannot rejoin."""
 
-from __future__ import annotations
-
 import pytest
 
 from aether_infra.clouds import load_config_text

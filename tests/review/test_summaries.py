@@ -1,7 +1,5 @@
 """The review names what the user configured, on every compute type, and never prints a credential."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path
@@ -20,7 +18,7 @@ from aether_infra.review.changes import Review, review_change
 from aether_infra.review.plan import parse_plan
 from aether_infra.review.report import describe_review
 
-Stacks = dict[str, Any]
+type Stacks = dict[str, Any]
 SETTINGS = """
 database.jdbc_url = "jdbc:postgresql://db/shop?user=shop&password=PLANTED"
 database.retries = NUMBER

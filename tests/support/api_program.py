@@ -1,7 +1,5 @@
 """A team's program that keeps track of the arguments that it passes to the public API."""
 
-from __future__ import annotations
-
 import inspect
 import json
 from collections import defaultdict

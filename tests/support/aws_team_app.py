@@ -1,7 +1,5 @@
 """A team's app with its own VPC, a tagging Aspect, central DNS, values from SSM and a sidecar."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

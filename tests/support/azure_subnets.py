@@ -1,7 +1,5 @@
 """An existing Azure subnet, as `doctor` sees it through the Azure CLI."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, cast
 

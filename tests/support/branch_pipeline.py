@@ -1,7 +1,5 @@
 """Reads the manual's pipeline for branches, and runs its first job as GitHub Actions would."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Drives headless Chromium through the DevTools protocol."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The bundle's file, for a stack that a test writes from its JSON."""
 
-from __future__ import annotations
-
 import bz2
 import json
 import re

@@ -1,7 +1,5 @@
 """Runs `aether-infra` as a process."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """Run a list of steps against the core nodes of a synthesized stack, and report each step as a subtest."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

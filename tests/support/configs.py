@@ -1,7 +1,5 @@
 """The configurations that tests use: `apps/examples/` and `tests/configs/`."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Collection, Iterable
 from pathlib import Path

@@ -4,8 +4,6 @@ The executables come from conda-forge: `micromamba create -p DIR -c conda-forge 
 They must be on PATH, or in the directory that `KUBERNETES_BIN` names.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A TCP proxy between two ports of the loopback interface, which cuts a connection at a chosen byte."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Callable, Iterator

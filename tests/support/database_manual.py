@@ -1,7 +1,5 @@
 """The files, settings and commands of the page "Connect a database"."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

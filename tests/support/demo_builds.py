@@ -1,7 +1,5 @@
 """Builds of the demo that need no compiler."""
 
-from __future__ import annotations
-
 import shutil
 import zipfile
 from collections.abc import Mapping

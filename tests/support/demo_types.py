@@ -1,7 +1,5 @@
 """Builds of the demo whose response type has another codec tag."""
 
-from __future__ import annotations
-
 import zipfile
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Applications for `simulation.py`, and a cluster that runs them."""
 
-from __future__ import annotations
-
 import io
 import zipfile
 from collections import Counter
@@ -24,7 +22,7 @@ MAX_OUTAGE_SECONDS = 30
 SHOP, OTHER = "org.example:shop", "org.example:other"
 CLIENTS = "clients"
 """Watches whether all slices of any one version of the shop run."""
-Jars = dict[str, bytes]
+type Jars = dict[str, bytes]
 
 
 def build(

@@ -1,7 +1,5 @@
 """Runs `aether-infra destroy` on a state that a test has created with plain Terraform."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

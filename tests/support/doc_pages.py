@@ -1,7 +1,5 @@
 """Extracts code blocks from the README and the documentation."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from textwrap import dedent

@@ -3,8 +3,6 @@
 The tables here are independent of those in the package, and treat every resource type as vital unless it is listed.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from functools import cache

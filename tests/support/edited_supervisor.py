@@ -1,7 +1,5 @@
 """Bundles that differ from the shipped one: that of another release, and one that a store has damaged."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from unittest.mock import patch

@@ -1,7 +1,5 @@
 """Generates configuration changes: each documented key of an example is added, changed and removed."""
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib
@@ -29,7 +27,7 @@ COMPUTE_TYPES = (
 """The simplest example of each compute type."""
 ABSENT = None
 """Value of a key that is not in the file."""
-Values = Mapping[str, Any]
+type Values = Mapping[str, Any]
 SUBSCRIPTION = "3f2504e0-4f89-41d3-9a0c-0305e82c3301"
 AZURE_GROUP = f"/subscriptions/{SUBSCRIPTION}/resourceGroups/g/providers"
 MANAGER = {"cloud.manager.enabled": True, "cloud.manager.image": "ghcr.io/acme/aether-manager:1.0.0"}

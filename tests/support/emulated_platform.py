@@ -1,7 +1,5 @@
 """A platform for `update_sequences`: a team's stack on the AWS emulator, applied with plain Terraform."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Applications with one topic, which need no SDK. `GET /place/ID` publishes an event, and each subscriber logs it."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import zipfile

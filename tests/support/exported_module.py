@@ -1,7 +1,5 @@
 """Operates an exported module as its README says."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

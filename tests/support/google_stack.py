@@ -1,7 +1,5 @@
 """Points a Google Cloud stack at the fake of Google's APIs."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from typing import Any
 

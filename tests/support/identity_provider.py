@@ -1,7 +1,5 @@
 """An identity provider that publishes its signing key (RFC 7517), and issues tokens (RFC 7519)."""
 
-from __future__ import annotations
-
 import json
 import ssl
 import threading

@@ -1,7 +1,5 @@
 """A new user's computer, on which tests run the manual's installation commands."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

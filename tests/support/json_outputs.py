@@ -3,8 +3,6 @@
 `make test-previous` runs it with the package of the previous release and with this one, so it uses only the CLI.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import os

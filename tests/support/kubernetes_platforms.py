@@ -1,7 +1,5 @@
 """Kubernetes as a platform for `update_sequences.py`: simulated, or with Terraform and a real control plane."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """JARs of slices that bundle libraries, for fake nodes."""
 
-from __future__ import annotations
-
 import io
 import zipfile
 from hashlib import shake_128

@@ -1,7 +1,5 @@
 """Debian's PostgreSQL on the loopback interface. Needs root and openssl."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A pytest plugin that orders the tests so that all workers finish at about the same time."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

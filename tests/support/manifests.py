@@ -1,7 +1,5 @@
 """Converts a stack's Kubernetes resources to manifests, and validates them against the provider's schema."""
 
-from __future__ import annotations
-
 import re
 import tarfile
 from collections import defaultdict
@@ -13,7 +11,7 @@ from typing import Any
 
 from aether_infra.kubernetes.constructs.resource import MAPS
 
-Document = Mapping[str, Any]
+type Document = Mapping[str, Any]
 
 API_GROUPS = {
     "APIService": "apiregistration.k8s.io/v1",

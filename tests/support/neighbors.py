@@ -1,7 +1,5 @@
 """Finds what the stacks of two clusters in one account both own, and what one of them can reach of the other."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

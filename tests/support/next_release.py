@@ -1,7 +1,5 @@
 """The stack of a later release, which differs only in its bundle."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

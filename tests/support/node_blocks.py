@@ -1,7 +1,5 @@
 """Finds the blocks of a stack that start a node, and the scripts that they read."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any

@@ -1,7 +1,5 @@
 """The settings and secrets of a large but ordinary service, which every compute type must take."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from hashlib import shake_128
 

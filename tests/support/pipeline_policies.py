@@ -1,7 +1,5 @@
 """Compares the published IAM policies of a pipeline with the emulator's log, and with what AWS documents."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """A pytest plugin that skips a test if this computer lacks what its markers `linux` and `needs` name."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 

@@ -1,7 +1,5 @@
 """Reads the document of `aether-infra requirements` as an administrator and as IAM would."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

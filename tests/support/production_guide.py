@@ -1,7 +1,5 @@
 """The commands and settings of the page "Go to production"."""
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

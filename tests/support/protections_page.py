@@ -1,7 +1,5 @@
 """Reads the table of mistakes in "Review a change"."""
 
-from __future__ import annotations
-
 from doc_pages import ROOT
 
 COLUMNS = ("cli", "terraform", "team")

@@ -3,8 +3,6 @@
 It spells out every name, because released versions use those too.
 """
 
-from __future__ import annotations
-
 from attrs import frozen
 
 RECORD = ";".join(

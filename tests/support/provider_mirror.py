@@ -4,8 +4,6 @@ Terraform computes the checksum of a provider's package in `init`, and again in 
 up to 1 GB, that is a third of a short command's CPU time. So the tests install scripts that run those executables.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The table of cases that every form of the rule in `cluster/quorum.py` must pass: Python, shell and HCL."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import combinations_with_replacement, product
 

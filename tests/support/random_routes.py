@@ -1,7 +1,5 @@
 """Seeded random sets of routes, the slices that serve them, and a plain router to compare a node with."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import Iterator, Sequence

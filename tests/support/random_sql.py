@@ -2,8 +2,6 @@
 
 # ruff: noqa: S608 - seeded test data
 
-from __future__ import annotations
-
 from random import Random
 
 PIECES = [

@@ -1,7 +1,5 @@
 """Reads HTTP responses from a socket, for the tests that must control each byte of a request."""
 
-from __future__ import annotations
-
 import socket
 from http.client import HTTPResponse
 

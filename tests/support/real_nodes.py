@@ -1,7 +1,5 @@
 """A node provider that runs real Aether nodes as local processes. Requires `AETHER_NODE_JAR`."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

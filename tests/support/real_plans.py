@@ -1,7 +1,5 @@
 """Compares the plans that `diff` predicts with Terraform's real plans."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Runs real Terraform with real providers."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The stacks and Fargate nodes of the release from which a cluster must upgrade under traffic."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """An operator who does what an error says, with real Terraform and kubectl on one Kubernetes API server."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import io

@@ -1,7 +1,5 @@
 """The options with which a JVM without a supervisor loads the shipped repairs, or only some of them."""
 
-from __future__ import annotations
-
 import subprocess
 import zipfile
 from functools import cache

@@ -1,7 +1,5 @@
 """Maps cloud API requests to the permissions that they require, and reads the permissions that a stack grants."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from typing import Any, Final

@@ -6,8 +6,6 @@ still configures the provider anew for each plan and each apply.
 Source: https://developer.hashicorp.com/terraform/plugin/debugging (as of 2026-12).
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import subprocess

@@ -6,8 +6,6 @@ block counts and invalid references. It does not find what a provider's own code
 conflicting arguments.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -19,7 +17,7 @@ from attrs import Factory, define
 
 from aether_infra.bindgen.provider_schema import REGISTRIES, merge_json
 
-Document = Mapping[str, Any]
+type Document = Mapping[str, Any]
 
 META = {
     "resource": {

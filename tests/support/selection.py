@@ -1,7 +1,5 @@
 """A pytest plugin that runs the tests of `tests/selection.toml` in the listed order, a few at a time."""
 
-from __future__ import annotations
-
 import fcntl
 import tomllib
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Starts servers on loopback, and waits for them in a way that tolerates an overloaded machine."""
 
-from __future__ import annotations
-
 import os
 import random
 import socket
@@ -12,11 +10,10 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from itertools import cycle, islice
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from aether_infra.remote.executables import is_listening
 
-T = TypeVar("T")
 TIMEOUT_SECONDS = 300
 """For anything that a test expects to happen. Only a failing test waits this long."""
 _WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
@@ -45,7 +42,7 @@ def reserve_port() -> int:
     raise AssertionError("all ports of this worker are in use")
 
 
-def wait_for(find: Callable[[], T | None], description: str) -> T:
+def wait_for[T](find: Callable[[], T | None], description: str) -> T:
     """Call a function until it returns a true value, and return that value."""
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while not (found := find()):

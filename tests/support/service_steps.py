@@ -1,7 +1,5 @@
 """The scenario of `tests/integration/service/`, and which of its steps proves each row of the table of features."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from steps import AnyStep, Roll, Step, Stress

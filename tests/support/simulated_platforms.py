@@ -3,8 +3,6 @@
 When Terraform invokes a gate is modeled here. `tests/integration/rollout/` tests that with Terraform itself.
 """
 
-from __future__ import annotations
-
 import re
 from types import SimpleNamespace
 from typing import Any

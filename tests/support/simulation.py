@@ -5,8 +5,6 @@ to `get` and `admin_request`. Its disk is simulated here: the core nodes save a 
 So are their reports of lost instances, which `cluster/test_instances.py` covers.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import random

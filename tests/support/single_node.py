@@ -1,7 +1,5 @@
 """One real node that runs applications alone, without a supervisor."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Formats a stack's Terraform JSON as readable lines, for snapshots and diffs."""
 
-from __future__ import annotations
-
 import json
 import re
 from base64 import b64decode, b64encode
@@ -19,7 +17,7 @@ from aether_infra.cluster.scripts import strip_comments, strip_python_comments
 from aether_infra.digitalocean.constructs.user_data import exchange_script
 from aether_infra.review.plan import is_summary
 
-Lines = dict[str, list[str]]
+type Lines = dict[str, list[str]]
 """The lines of each resource, output and other block, by address."""
 LINE_LENGTH = 120
 

@@ -1,7 +1,5 @@
 """Queries on the Terraform JSON of a stack."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,12 +1,10 @@
 """The dependency graph of a stack."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any
 
-Graph = dict[str, set[str]]
+type Graph = dict[str, set[str]]
 REFERENCE = re.compile(r"(?:data\.|\b)\w+\.[A-Za-z][\w-]*")
 
 

@@ -5,8 +5,6 @@ write must have the ID of that state's lock, and no ID if the state is not locke
 https://gitlab.com/gitlab-org/gitlab/-/blob/master/app/services/terraform/remote_state_handler.rb (as of 2027-01).
 """
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Iterator

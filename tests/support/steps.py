@@ -3,8 +3,6 @@
 `str` of a step is its argument for a runner such as `local_cluster.py`, whose method of that name describes it.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum, auto
 from pathlib import Path
 from typing import Literal

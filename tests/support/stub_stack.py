@@ -1,7 +1,5 @@
 """Replaces each resource with an empty `terraform_data`, so that Terraform can plan deletions without providers."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

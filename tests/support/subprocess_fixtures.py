@@ -1,7 +1,5 @@
 """Fixtures that run Python, Terraform and other executables in a clean environment."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess
@@ -11,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-Run = Callable[..., str]
+type Run = Callable[..., str]
 DEADLINE_SECONDS = 300
 CLEARED_PREFIXES = ("AETHER_", "CDKTF_", "JSII_", "NODE_", "SYNTH_", "TF_")
 """Prefixes of the environment variables that would affect the subprocesses."""

@@ -3,8 +3,6 @@
 `simulation.py` has a detailed Aether and one supervisor. This one is for what supervisors do to each other.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The supervisor's files as nodes get them, and a copy whose `/tmp` and `/data` are a directory of the test."""
 
-from __future__ import annotations
-
 import atexit
 import os
 import re
@@ -18,7 +16,7 @@ from prerequisites import require_linux
 from aether_infra.bundle.archive import list_files
 from aether_infra.cluster.dialects import ALPHA, Dialect
 
-Variant = Literal["core", "slot", "worker"]
+type Variant = Literal["core", "slot", "worker"]
 """The supervisor of a core node with a fixed id, of one in a release that needs new ids, or of a worker."""
 VARIANTS: tuple[Variant, ...] = ("core", "slot", "worker")
 RUN_MAIN_PROGRAM = '. "$SUPERVISOR/$MAIN_PROGRAM"\n'

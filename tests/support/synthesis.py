@@ -1,7 +1,5 @@
 """Synthesizes each configuration once per test run, for all pytest-xdist workers."""
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Builds a team's stack around every cluster class, in each of the ways that teams compose constructs."""
 
-from __future__ import annotations
-
 import inspect
 import json
 import re
@@ -141,7 +139,7 @@ def unknown_maps(stack: TeamStack, _: TeamStack) -> None:
     stack.add_cluster("orders", settings={"database": {"host": "${env:HOST}"}}, **maps, **stack.add_parts())
 
 
-Scenario = Callable[[TeamStack, TeamStack], None]
+type Scenario = Callable[[TeamStack, TeamStack], None]
 SCENARIOS = (two_in_one_network, parts_from_another_stack, provider_alias, unknown_values, unknown_maps)
 
 

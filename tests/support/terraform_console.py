@@ -1,7 +1,5 @@
 """Renders Terraform templates in one process, which takes milliseconds instead of a start of Terraform for each."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty
@@ -18,7 +16,7 @@ from pathlib import Path
 
 from real_terraform import TIMEOUT_SECONDS, terraform_environment
 
-Render = Callable[[str, Mapping[str, object]], str]
+type Render = Callable[[str, Mapping[str, object]], str]
 
 
 @contextmanager

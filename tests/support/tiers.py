@@ -1,7 +1,5 @@
 """A pytest plugin that adds the markers which follow from a test's directory and parameters: see CONTRIBUTING.md."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -4,8 +4,6 @@ They are two accounts of the AWS emulator, or two real Kubernetes API servers. E
 platform's own client, and has a fake of Aether's management API that accepts the keys in its secret store.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -5,15 +5,13 @@
 3. Doing what the error messages say leads to a healthy cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import Literal, Protocol
 
 from attrs import define, evolve, field, frozen
 
-Fault = Literal[
+type Fault = Literal[
     "crash",
     "crash-loop",
     "cut-off",

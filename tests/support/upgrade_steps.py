@@ -1,7 +1,5 @@
 """Edits the `aether.toml` of an earlier release as the changelog's upgrade steps say."""
 
-from __future__ import annotations
-
 import tomllib
 
 import tomli_w

@@ -3,14 +3,10 @@
 It is for code without real I/O: file descriptors are only polled when no timer is pending.
 """
 
-from __future__ import annotations
-
 import asyncio
 import selectors
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class _Selector(selectors.DefaultSelector):
@@ -28,7 +24,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         self.virtual_selector = _Selector()
         super().__init__(self.virtual_selector)
 
-    def run_in_executor(self, _: Any, func: Callable[..., T], *args: Any) -> asyncio.Future[T]:  # type: ignore[override]
+    def run_in_executor[T](self, _: Any, func: Callable[..., T], *args: Any) -> asyncio.Future[T]:  # type: ignore[override]
         """Call the function in the loop's thread, so that no virtual time passes."""
 
         async def call() -> T:
@@ -40,7 +36,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         return self.virtual_selector.now
 
 
-def run(main: Callable[[], Coroutine[Any, Any, T]]) -> T:
+def run[T](main: Callable[[], Coroutine[Any, Any, T]]) -> T:
     """Run a coroutine function in virtual time."""
     with asyncio.Runner(loop_factory=VirtualLoop) as runner:
         return runner.run(main())

@@ -1,7 +1,5 @@
 """Decodes the user data of VMs, and runs their shell scripts with fake executables."""
 
-from __future__ import annotations
-
 import email
 import gzip
 import os

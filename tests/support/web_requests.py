@@ -1,7 +1,5 @@
 """Requests to the slices in `jars/`, and the responses that every node must give."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from collections.abc import Iterator, Mapping

@@ -3,8 +3,6 @@
 Its `jars/` has the result, so that a cluster needs no SDK. To update it, run this file.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Runs this package with conda-forge's Python for Windows, under Wine. It needs conda-forge and PyPI."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator
@@ -12,7 +10,7 @@ from attrs import frozen
 from doc_pages import ROOT
 from installation import CLEARED_PREFIXES, find_uv
 
-PYTHON_VERSION = "3.12"
+PYTHON_VERSION = "3.14"
 SECONDS = 1800
 NO_SYMLINKS = """
 require("node:fs").symlinkSync = () => {

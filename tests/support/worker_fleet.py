@@ -1,7 +1,5 @@
 """Several simulated workers, their load balancer, and what `status` says about them."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 from deployment_scenario import OTHER, SHOP, Scenario

@@ -1,7 +1,5 @@
 """Synthesis replaces stacks completely, and preserves Terraform's own files."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`synthesize` writes fleets and repairs the output directory."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

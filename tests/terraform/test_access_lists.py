@@ -1,7 +1,5 @@
 """`public_routes` and `cors_origins` reach every node, or are rejected with a remedy that works."""
 
-from __future__ import annotations
-
 import json
 from hashlib import shake_128
 from typing import Any

@@ -1,7 +1,5 @@
 """Constructs report the warnings of `validate` as annotations."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

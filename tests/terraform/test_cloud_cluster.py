@@ -1,7 +1,5 @@
 """A cluster in a team's own stack gets the tag and the guards that `aether.toml` gives it."""
 
-from __future__ import annotations
-
 import json
 from functools import cache
 from importlib import import_module

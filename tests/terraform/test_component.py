@@ -1,7 +1,5 @@
 """Arguments and meta-arguments that all constructs share, tested on one cluster class."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Every construct follows the conventions that its base class cannot enforce."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re
@@ -16,6 +14,7 @@ from constructs import Construct
 from aether_infra.clouds import SECTIONS
 from aether_infra.config.keys import Key, keys_of, tables_of
 from aether_infra.config.shared_tables import SharedTables
+from aether_infra.config.type_options import list_options
 from aether_infra.terraform.cluster_construct import ClusterConstruct
 from aether_infra.terraform.component import Component
 
@@ -53,6 +52,11 @@ def test_no_argument_repeats_the_default_of_a_key(cloud: str) -> None:
     assert not repeated, "use DEFAULTS of the cloud's config.py, or SHARED_DEFAULTS"
 
 
+def list_options_and_items(hint: Any) -> list[Any]:
+    options = list_options(hint)
+    return options + [item for option in options for each in get_args(option) for item in list_options(each)]
+
+
 @pytest.mark.parametrize("cloud", SECTIONS)
 def test_an_argument_has_the_choices_of_its_key(cloud: str) -> None:
     keys = keys_of(SECTIONS[cloud]())
@@ -61,7 +65,7 @@ def test_an_argument_has_the_choices_of_its_key(cloud: str) -> None:
         written = ast.unparse(parse_constructor(class_).args)
         assert not [each for each in choices if each in written], "share an alias with the key"
         for name, hint in get_type_hints(class_.__init__).items():
-            for option in (hint, *get_args(hint)):
+            for option in list_options_and_items(hint):
                 if get_origin(option) is Literal and name in keys:
                     assert set(get_args(option)) == set(keys[name].check.choices), (
                         f"{class_.__name__}({name}=)"
@@ -79,7 +83,7 @@ def test_constructors_are_validated_and_pass_their_parts_to_finish(cloud: str) -
         parts = [
             each.arg
             for each in constructor.args.kwonlyargs
-            for option in (hints[each.arg], *get_args(hints[each.arg]))
+            for option in list_options_and_items(hints[each.arg])
             if Construct in getattr(option, "__mro__", ())
         ]
         if parts or issubclass(class_, ClusterConstruct):

@@ -1,7 +1,5 @@
 """Strings from `aether.toml` reach Terraform unchanged, even if they look like interpolations."""
 
-from __future__ import annotations
-
 import json
 import re
 from copy import deepcopy

@@ -1,7 +1,5 @@
 """Cluster constructs warn about what a file rejects. Each case breaks several rules, to build few clusters."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

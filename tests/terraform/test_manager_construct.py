@@ -1,7 +1,5 @@
 """Behavior that the runtime managers share on every cloud's VMs."""
 
-from __future__ import annotations
-
 import json
 
 import cdktf

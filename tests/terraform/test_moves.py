@@ -1,7 +1,5 @@
 """`move_construct` keeps resources and default names."""
 
-from __future__ import annotations
-
 import json
 from itertools import pairwise
 from pathlib import Path

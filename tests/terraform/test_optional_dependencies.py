@@ -1,7 +1,5 @@
 """The nodes can refer to any of the cluster's alarms, although alarms wait for the nodes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """`cloud.protect` covers the important resources on every cloud."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from typing import Any

@@ -1,7 +1,5 @@
 """A load balancer that its clients cannot reach gets a warning, in files and constructs, and its remedies work."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Outside AWS, `grant` and `allow_to` reject a block with `for_each` or `count`, on which a plan would fail."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The location of each stack's state, on every backend."""
 
-from __future__ import annotations
-
 import json
 import re
 from itertools import combinations

@@ -1,7 +1,5 @@
 """Escaped strings stay readable."""
 
-from __future__ import annotations
-
 from aether_infra.terraform.strings import encode_base64, encode_json, escape_template
 
 

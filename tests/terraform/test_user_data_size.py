@@ -1,7 +1,5 @@
 """The tables that `validate` accepts fit into the smallest user data."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from random import Random
 

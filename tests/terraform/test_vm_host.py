@@ -1,7 +1,5 @@
 """What a VM does with its disks and its container when something fails."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The shell functions with which VMs read secrets, in the form in which they are deployed."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64encode
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Lazily loaded bindings behave like the stock ones."""
 
-from __future__ import annotations
-
 import inspect
 from typing import get_type_hints
 

@@ -1,7 +1,5 @@
 """CI fails for every skip that is not on its list."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import Any

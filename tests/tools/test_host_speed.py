@@ -1,7 +1,5 @@
 """Every benchmark prints the speed of its host. The times are given here, not measured."""
 
-from __future__ import annotations
-
 import runpy
 from itertools import count
 from pathlib import Path

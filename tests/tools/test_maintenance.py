@@ -1,7 +1,5 @@
 """The maintainers' workflows and tools work."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil
@@ -33,7 +31,7 @@ def test_lint_and_the_fast_tests_run_on_the_oldest_and_the_newest_python() -> No
     oldest, *others = re.findall(r"Python :: (3\.\d+)", (ROOT / "pyproject.toml").read_text("utf-8"))
     matrices = re.findall(r"python: (\[.*])", (ROOT / ".github/workflows/ci.yml").read_text("utf-8"))
     assert [json.loads(each) for each in matrices] == [[oldest, others[-1]]] * 2
-    assert set(re.findall(r"python=(3\.\d+)", (ROOT / ".ci/run").read_text("utf-8"))) == {others[-1]}
+    assert (ROOT / ".python-version").read_text("utf-8").strip() in {oldest, *others}
 
 
 @pytest.mark.further

@@ -1,7 +1,5 @@
 """The image recipe's script rejects bad input before it downloads or writes anything."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import zipfile

@@ -1,7 +1,5 @@
 """`make test-previous` accepts exactly the listed differences, and says when it cannot run."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import previous_release

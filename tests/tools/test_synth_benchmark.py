@@ -1,7 +1,5 @@
 """The synthesis benchmark fails only on a regression. Its times are given here, not measured."""
 
-from __future__ import annotations
-
 import runpy
 from pathlib import Path
 

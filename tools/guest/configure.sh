@@ -3,7 +3,7 @@
 create_repository() {
     apt-get clean
     apt-get -qq --no-install-recommends --download-only install \
-        docker.io docker-buildx docker-cli docker-registry firewalld logrotate needrestart podman python3-venv \
+        docker.io docker-buildx docker-cli docker-registry firewalld logrotate needrestart podman \
         rsyslog unzip wget zip
     mkdir -p /srv/packages /tmp/docker/DEBIAN
     cd /srv/packages

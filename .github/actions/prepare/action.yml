@@ -3,7 +3,7 @@ description: Installs what .ci/run expects of a machine, and does not install it
 inputs:
   python:
     description: The version of Python.
-    default: "3.11" # the oldest supported version
+    default: "3.14" # the oldest supported version
 runs:
   using: composite
   steps:

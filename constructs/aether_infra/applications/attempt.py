@@ -1,7 +1,5 @@
 """Send one blueprint to Aether, and follow what Aether does with it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Mapping, Sequence
 from http import HTTPStatus

@@ -5,8 +5,6 @@ therefore gets a suffix on the nodes and in the record. The suffix is a digest o
 so an unchanged slice keeps its coordinates and keeps running.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from graphlib import CycleError, TopologicalSorter
 

@@ -3,8 +3,6 @@
 A node's keys outlive its process, and a new process writes none until it has joined: see `report-node.sh`.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Mapping
 from contextlib import suppress

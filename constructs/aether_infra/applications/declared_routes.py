@@ -4,8 +4,6 @@ Source: RouteSourceGenerator.java and ManifestGenerator.java in https://github.c
 (1.0.0-alpha).
 """
 
-from __future__ import annotations
-
 from functools import cached_property
 from typing import Final
 

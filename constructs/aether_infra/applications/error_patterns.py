@@ -6,8 +6,6 @@ plain JAR has that file. `bundle/java/web/SliceErrors.java` reads the result.
 Source: RouteConfigLoader.java and ErrorTypeMatcher.java in https://github.com/pragmaticalabs/pragmatica (1.0.0-alpha).
 """
 
-from __future__ import annotations
-
 import io
 import re
 import tomllib

@@ -1,7 +1,5 @@
 """A connection to a cluster that switches to another core node if its node fails."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Iterable, Mapping

@@ -3,8 +3,6 @@
 Such a worker is a member of the cluster. It loses its routes when any instance stops, and keeps getting requests.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from aether_infra.cluster.membership import Membership

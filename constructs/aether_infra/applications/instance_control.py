@@ -5,8 +5,6 @@ report that it is active, and the leader may ignore a blueprint. Requests are th
 instance is longer than a few seconds, and nothing that serves is stopped. The supervisors repair single instances.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress

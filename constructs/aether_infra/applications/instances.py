@@ -5,8 +5,6 @@ instance as `LOADING` or `ACTIVATING`, and an unloaded one as `ACTIVE`. The node
 the supervisors' reports reveal the second: see `verify-instances.sh`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Final
 

@@ -3,8 +3,6 @@
 The keys tell the supervisors what to restore if the command dies, so each is written before the change it announces.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Final
 

@@ -3,8 +3,6 @@
 Source: https://github.com/pragmaticalabs/pragmatica (1.0.0-alpha): RepositoryType.java and RemoteRepository.java.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import re

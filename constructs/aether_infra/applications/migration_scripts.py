@@ -4,8 +4,6 @@ Source: BlueprintArtifactParser.java and ParsedMigration.java in https://github.
 (1.0.0-alpha).
 """
 
-from __future__ import annotations
-
 import re
 from enum import StrEnum
 from typing import Final

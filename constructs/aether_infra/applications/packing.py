@@ -1,7 +1,5 @@
 """Packs JARs reproducibly, because their checksums identify a version."""
 
-from __future__ import annotations
-
 import io
 import zipfile
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Release a new version of an application, as `aether-infra app deploy` does."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Transfer JARs to and from the repository in the cluster's memory."""
 
-from __future__ import annotations
-
 import hashlib
 from contextlib import suppress
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """Typed responses of the management API. Each function sends one request, and raises an ApiError if it fails."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

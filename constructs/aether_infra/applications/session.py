@@ -1,7 +1,5 @@
 """The time during which a command holds the lock on a cluster's applications."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Hashable, Iterable, Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What `app deploy` and `status` say about nodes that run without the repairs of Aether."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from aether_infra.applications.desired import SharedState

@@ -1,7 +1,5 @@
 """Warn about the core nodes that have not saved a change. A quorum has saved it, so the change has succeeded."""
 
-from __future__ import annotations
-
 import time
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Wait until the workers have followed a change of the applications."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Iterable
 from contextlib import suppress

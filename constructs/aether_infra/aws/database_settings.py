@@ -1,7 +1,5 @@
 """`[cloud.aws.database]`, and the settings with which the nodes connect to such a database."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cache

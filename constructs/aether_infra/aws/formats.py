@@ -1,7 +1,5 @@
 """The formats of ARNs, IDs and names on AWS, which the keys and the arguments of constructs share."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from aether_infra.aws.regions import PARTITION_PATTERN, REGION_PATTERN, ZONE_ID_PATTERN

@@ -1,7 +1,5 @@
 """The rules of ACM and Route 53 for host names, which `aether.toml`, the constructs and `doctor` share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Support windows on AWS."""
 
-from __future__ import annotations
-
 from datetime import date
 from typing import Final
 

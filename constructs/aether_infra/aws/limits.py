@@ -1,7 +1,5 @@
 """The AWS limits that both `aether.toml` and the constructs are checked against."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final

@@ -1,10 +1,8 @@
 """The runtime manager's node provider for AWS: EC2 instances, Fargate tasks or EKS pods."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import boto3  # type: ignore[import-untyped]
 from attrs import field, frozen
@@ -58,7 +56,6 @@ class FargateSettings(AwsSettings):
     """`FARGATE` or `FARGATE_SPOT`."""
 
 
-Settings = TypeVar("Settings", bound=AwsSettings)
 NO_CAPACITY: Final = frozenset({
     "CapacityUnavailableException",
     "InsufficientCapacity",
@@ -168,7 +165,7 @@ class Route53Zone:
             self._dns.change_resource_record_sets(HostedZoneId=zone, ChangeBatch={"Changes": [change]})
 
 
-class AwsNodes(BaseProvider[Settings]):
+class AwsNodes[Settings: AwsSettings](BaseProvider[Settings]):
     """Load balancer and DNS operations, which EC2 and Fargate share."""
 
     def __init__(self, settings: Settings, template: str) -> None:

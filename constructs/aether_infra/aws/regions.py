@@ -1,7 +1,5 @@
 """The partitions, regions and availability zones of AWS."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Final

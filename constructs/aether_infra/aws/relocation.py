@@ -1,7 +1,5 @@
 """The rules for core nodes that run outside their own zone on Fargate, for both the key and the argument."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

@@ -3,8 +3,6 @@
 Source: https://docs.aws.amazon.com/AmazonRDS/latest/UserGuide/rds-secrets-manager.html (as of 2027-01).
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

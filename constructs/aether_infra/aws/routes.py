@@ -4,8 +4,6 @@ In a pattern, `*` matches any characters and `?` matches one. Host names ignore 
 https://docs.aws.amazon.com/elasticloadbalancing/latest/APIReference/API_RuleCondition.html (as of 2026-12).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from fnmatch import fnmatchcase
 from functools import cache

@@ -1,7 +1,5 @@
 """The CPU and memory of Fargate tasks and EC2 instance types."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, Self

@@ -1,10 +1,8 @@
 """The keys of `[cloud.aws]`, and the values that follow from them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
-from typing import Any, ClassVar, Final, Literal, Self, TypeAlias
+from typing import Any, ClassVar, Final, Literal, Self
 
 from attrs import evolve, frozen
 
@@ -79,8 +77,8 @@ LOG_RETENTION_DAYS: Final = """
 """Source: https://docs.aws.amazon.com/AmazonCloudWatchLogs/latest/APIReference/API_PutRetentionPolicy.html
 (as of 2026-11)."""
 
-NodeOs: TypeAlias = Literal["al2023", "bottlerocket"]
-ContainerInsights: TypeAlias = Literal["enabled", "enhanced", "disabled"]
+type NodeOs = Literal["al2023", "bottlerocket"]
+type ContainerInsights = Literal["enabled", "enhanced", "disabled"]
 
 
 @frozen(kw_only=True)

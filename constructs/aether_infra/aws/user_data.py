@@ -4,8 +4,6 @@ User data is too small for them, so they are in SSM documents. Every instance ca
 in a VPC without internet access. It keeps the files on its disk, so a node restarts without the document.
 """
 
-from __future__ import annotations
-
 import json
 import zlib
 from typing import Final

@@ -1,14 +1,12 @@
 """`[cloud.azure]`: its keys, and the Azure limits that they are validated against."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterator
 from contextlib import suppress
 from ipaddress import IPv4Address, IPv4Network
 from math import inf
-from typing import ClassVar, Final, Literal, TypeAlias
+from typing import ClassVar, Final, Literal
 
 from attrs import frozen
 
@@ -106,11 +104,11 @@ USE_GATEWAY: Final = (
     "private range in allowed_cidrs"
 )
 BASTION: Final = "a tunnel through an Azure Bastion that you create"
-RegistryTier: TypeAlias = Literal["Basic", "Standard", "Premium"]
-ClusterTier: TypeAlias = Literal["Free", "Standard", "Premium"]
-UpgradeChannel: TypeAlias = Literal["none", "patch", "stable", "rapid", "node-image"]
-OsUpgradeChannel: TypeAlias = Literal["None", "Unmanaged", "SecurityPatch", "NodeImage"]
-OutboundType: TypeAlias = Literal["userAssignedNATGateway", "userDefinedRouting", "loadBalancer"]
+type RegistryTier = Literal["Basic", "Standard", "Premium"]
+type ClusterTier = Literal["Free", "Standard", "Premium"]
+type UpgradeChannel = Literal["none", "patch", "stable", "rapid", "node-image"]
+type OsUpgradeChannel = Literal["None", "Unmanaged", "SecurityPatch", "NodeImage"]
+type OutboundType = Literal["userAssignedNATGateway", "userDefinedRouting", "loadBalancer"]
 
 
 def azure_id(provider: str, *types: str) -> Check:

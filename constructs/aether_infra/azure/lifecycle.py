@@ -1,7 +1,5 @@
 """Support windows and retirements on Azure."""
 
-from __future__ import annotations
-
 from datetime import date
 from typing import Final
 

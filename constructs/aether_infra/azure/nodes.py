@@ -1,7 +1,5 @@
 """The runtime manager's node provider for Azure: virtual machines or AKS pods."""
 
-from __future__ import annotations
-
 import json
 import logging
 from collections.abc import Iterator, Mapping, Sequence

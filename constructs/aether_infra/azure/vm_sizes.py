@@ -1,7 +1,5 @@
 """Derives the hardware of an Azure VM from the name of its size."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The generator's CLI: `python -m aether_infra.bindgen --help`."""
 
-from __future__ import annotations
-
 import re
 import sys
 from argparse import ArgumentParser, Namespace, RawDescriptionHelpFormatter

@@ -1,7 +1,5 @@
 """Generates the module of one resource, data source or provider."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -82,8 +80,6 @@ def _imports(lines: Sequence[str], names: _Names) -> Iterator[str]:
             exploded = [f"from {module} import (", *(f"    {name}," for name in used), ")"]
             yield from [short] if len(short) <= WIDTH else exploded
 
-    yield "from __future__ import annotations"
-    yield ""
     standard = [*line("collections.abc", ("Mapping", "Sequence")), *line("typing", ("Any",))]
     yield from [*standard, ""] if standard else ()
     # `field` is imported under an alias, because an argument can have that name.

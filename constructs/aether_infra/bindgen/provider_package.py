@@ -1,7 +1,5 @@
 """Writes a provider's package: one module per resource and data source, and an `__init__` that imports them lazily."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
@@ -13,8 +11,6 @@ _MARK = HEADER.partition(" from ")[0]
 
 _INIT = '''\
 """Bindings for {label}. Each module is imported on first use."""
-
-from __future__ import annotations
 
 from importlib import import_module
 from typing import TYPE_CHECKING, Any

@@ -3,8 +3,6 @@
 Source: https://developer.hashicorp.com/terraform/cli/commands/providers/schema#json-output (as of 2026-11).
 """
 
-from __future__ import annotations
-
 import fnmatch
 import json
 from collections.abc import Iterable, Mapping, Sequence

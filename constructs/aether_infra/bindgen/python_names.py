@@ -1,7 +1,5 @@
 """Chooses the Python names of generated modules, classes and arguments."""
 
-from __future__ import annotations
-
 import keyword
 import re
 from collections.abc import Iterable

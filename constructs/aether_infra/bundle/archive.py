@@ -3,8 +3,6 @@
 The archive is not compressed, because the output of zlib depends on its implementation.
 """
 
-from __future__ import annotations
-
 import io
 import tarfile
 from functools import cache

@@ -1,7 +1,5 @@
 """The command of a node's container, which verifies the bundle and runs the supervisor in it."""
 
-from __future__ import annotations
-
 from aether_infra.bundle.archive import digest_bundle
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.dialects import ALPHA

@@ -1,7 +1,5 @@
 """Generates the files that give the supervisor the definitions of `cluster/protocol.py` and `cluster/dialects.py`."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 from itertools import dropwhile

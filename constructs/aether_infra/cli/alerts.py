@@ -1,7 +1,5 @@
 """`aether-infra alerts`: print the Prometheus alert rules."""
 
-from __future__ import annotations
-
 from importlib.resources import files
 from textwrap import indent
 from typing import Final

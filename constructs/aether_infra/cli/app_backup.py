@@ -1,7 +1,5 @@
 """`aether-infra app backup` and `aether-infra app restore`."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping
 from pathlib import Path

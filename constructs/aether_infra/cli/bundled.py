@@ -3,8 +3,6 @@
 The wheel has them below `aether_infra/bundled/`, under the same paths as in the repository (see `pyproject.toml`).
 """
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """Connects a command to the management API of the cluster that its options select."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

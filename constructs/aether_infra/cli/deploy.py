@@ -1,7 +1,5 @@
 """`aether-infra deploy`: synthesize, plan, review, apply, and check the cluster."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 from datetime import date

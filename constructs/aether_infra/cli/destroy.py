@@ -1,7 +1,5 @@
 """`aether-infra destroy`: delete a cluster in dependency order, and list what remains."""
 
-from __future__ import annotations
-
 import sys
 
 import click

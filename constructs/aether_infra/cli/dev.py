@@ -1,7 +1,5 @@
 """`aether-infra dev`: run applications on one local node, and deploy each new build."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import time

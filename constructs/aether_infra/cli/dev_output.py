@@ -1,7 +1,5 @@
 """What `aether-infra dev` prints: the keys, the routes, and a request to try."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """`aether-infra diagram`: draw an architecture diagram of a cluster."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """`aether-infra diff`: preview the effect of a configuration change on a running cluster."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`aether-infra doctor`: check the prerequisites for deploying a configuration."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil
@@ -33,8 +31,7 @@ MIN_TERRAFORM: Final = (1, 11)
 MIN_FOR_AWS_LOGIN: Final = {"Terraform": (1, 15), "OpenTofu": (1, 12)}
 """The first versions whose S3 backend can use the session of `aws login`. Sources (as of 2027-01):
 https://github.com/hashicorp/terraform/issues/37976 and https://github.com/opentofu/opentofu/pull/3767."""
-MIN_NODE: Final = (20, 15)
-"""The first Node.js version that supports the module cache used during synthesis."""
+MIN_NODE: Final = (26, 0)
 _HCP: Final = Credentials(("TF_TOKEN_app_terraform_io",), ("~/.terraform.d/credentials.tfrc.json",))
 STATE_CREDENTIALS: Final[Mapping[str, Credentials | str]] = {
     "azurerm": Credentials(("ARM_ACCESS_KEY", "ARM_SAS_TOKEN", "ARM_CLIENT_ID", "ARM_USE_MSI"), LOGIN_FILES),
@@ -94,7 +91,7 @@ def check_terraform() -> CheckResult:
 def check_node() -> CheckResult:
     """Check the version of Node.js, which runs CDKTF."""
     version = read_version(Executable(nodejs.find_node()))
-    fix = f"20.15 or later is needed. {nodejs.advise_on_node()}"
+    fix = f"26 or later is needed. {nodejs.advise_on_node()}"
     return require(f"Node.js {version}".strip(), _major_minor(version) >= MIN_NODE, fix)
 
 

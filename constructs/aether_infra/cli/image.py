@@ -1,7 +1,5 @@
 """`aether-infra image`: build the patched image of the nodes, and push images to a cluster's registry."""
 
-from __future__ import annotations
-
 import secrets
 import shlex
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """`aether-infra init`: create the files of a new project."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -268,7 +266,7 @@ def write_project(path: Path) -> None:
         return
     try:
         app = json.loads(path.read_bytes())["app"]
-    except (LookupError, TypeError, ValueError):
+    except LookupError, TypeError, ValueError:
         app = None
     if app != APP:
         report(

@@ -4,8 +4,6 @@
 compiler after Node.js 22. In a virtual environment, npm's global directory is not on the PATH either.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

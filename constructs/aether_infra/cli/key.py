@@ -1,7 +1,5 @@
 """`aether-infra key`: print and rotate the API keys of a cluster."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`aether-infra logs`: print node logs and Aether's events."""
 
-from __future__ import annotations
-
 import re
 import time
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """The `aether-infra` entry point: dispatches commands, and turns errors into messages and exit codes."""
 
-from __future__ import annotations
-
 import io
 import os
 import signal

@@ -1,7 +1,5 @@
 """Connects CLI commands to a cluster's manager."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
@@ -37,5 +35,5 @@ def find_manager(target: Target, url: str | None, *, read_only: bool = False) ->
 def _find_local_manager(cluster: str) -> ManagementApi | None:
     try:
         return connect_manager(LOCAL_URL, key_from_environment(), cluster)
-    except (ApiError, CommandError):
+    except ApiError, CommandError:
         return None

@@ -1,13 +1,11 @@
 """Options that several commands share, and the loading of configuration files."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import urlsplit
 
 import click
@@ -23,7 +21,6 @@ from aether_infra.provisioning.project_directory import HERE, find_parent_config
 from aether_infra.remote.preflight import Preflight
 from aether_infra.synth import SAMPLE, find_configs, load_configs
 
-F = TypeVar("F", bound=Callable[..., Any])
 CLOUD_NAME = click.Choice(list(CLOUDS), case_sensitive=False)
 FILE = click.Path(dir_okay=False, path_type=Path)
 DIRECTORY = click.Path(file_okay=False, path_type=Path)
@@ -31,7 +28,7 @@ files_option = partial(click.option, "-c", "--config", metavar="FILE", multiple=
 output_option = partial(click.option, "-o", "--output", show_default=True)
 
 
-def config_option(function: F) -> F:
+def config_option[F: Callable[..., Any]](function: F) -> F:
     """Add `FILE` and `-c FILE`, which the command receives as `files`."""
 
     def add(context: click.Context, _: click.Parameter, files: tuple[str, ...]) -> None:

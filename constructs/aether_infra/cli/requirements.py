@@ -1,7 +1,5 @@
 """`aether-infra requirements`: print the IAM roles and security groups that a cluster on Fargate needs."""
 
-from __future__ import annotations
-
 import json
 from tempfile import TemporaryDirectory
 from typing import Any

@@ -1,7 +1,5 @@
 """`aether-infra restart`: restart nodes one at a time, without losing the quorum."""
 
-from __future__ import annotations
-
 import sys
 
 import click

@@ -1,7 +1,5 @@
 """`aether-infra schema`: print the JSON Schema or the reference page of `aether.toml`."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`aether-infra serve`: run the runtime manager and its HTTP API."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

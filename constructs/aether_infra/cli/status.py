@@ -1,7 +1,5 @@
 """`aether-infra status`: check the health of a cluster through its management API."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """`aether-infra synth`: generate Terraform JSON without the cdktf CLI."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The options that select a deployed cluster: a configuration, or a team's own stack."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from functools import wraps

@@ -1,7 +1,5 @@
 """Terminal output that is safe for untrusted strings from nodes and files."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 
@@ -24,4 +22,4 @@ def print_table(rows: Sequence[Sequence[str]]) -> None:
     """Print rows in aligned columns. The first row is the header."""
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
-        echo("  ".join(map(str.ljust, row, widths)).rstrip())
+        echo("  ".join(map(str.ljust, row, widths, strict=True)).rstrip())

@@ -1,7 +1,5 @@
 """`aether-infra tunnel`: forward the management API, the dashboard and the applications to localhost."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress

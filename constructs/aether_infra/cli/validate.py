@@ -1,7 +1,5 @@
 """`aether-infra validate`: report every problem in every configuration file."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import date
 from typing import Any

@@ -1,7 +1,5 @@
 """The registry of clouds. `docs/how-to/add-a-cloud.md` describes how to add one."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from importlib import import_module

@@ -3,8 +3,6 @@
 Each reaches the nodes in one environment variable, which only the web repairs read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 

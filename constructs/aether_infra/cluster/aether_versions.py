@@ -4,8 +4,6 @@ A line is either tested with real nodes, or is a preview based on Aether's docum
 (https://github.com/pragmaticalabs/pragmatica, aether/docs, as of 2026-12). `dialects.py` has their management APIs.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from math import inf

@@ -5,8 +5,6 @@ A node accepts the keys in `AETHER_API_KEYS`: `key:name:roles:ROLE;…`. `roles`
 Source: https://github.com/pragmaticalabs/pragmatica, aether/aether-config, ConfigLoader.java (1.0.0-alpha).
 """
 
-from __future__ import annotations
-
 import re
 import secrets
 from collections.abc import Collection

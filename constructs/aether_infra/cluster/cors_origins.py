@@ -4,8 +4,6 @@ Nodes compare the header `Origin` with each entry as a string, so an entry must 
 spells it. Source: https://html.spec.whatwg.org/multipage/browsers.html#ascii-serialisation-of-an-origin
 """
 
-from __future__ import annotations
-
 import re
 from ipaddress import IPv4Address, IPv6Address
 from typing import Final

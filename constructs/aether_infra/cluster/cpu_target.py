@@ -1,7 +1,5 @@
 """The CPU usage per worker that a HorizontalPodAutoscaler aims for."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from attrs import frozen

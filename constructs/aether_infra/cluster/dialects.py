@@ -8,8 +8,6 @@ https://github.com/pragmaticalabs/pragmatica, below `aether/` (as of 2026-12):
   `docs/operators/artifact-repository.md` (04e83179)
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from enum import Enum, auto
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """What the nodes' views prove about each core node, for `quorum.py`. docs/supervisor.md has the table."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The names and values that constructs write into a stack, and that the change review reads. States contain them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 ROLES_OUTPUT: Final = "aether_roles"

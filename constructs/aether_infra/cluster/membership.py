@@ -1,7 +1,5 @@
 """The members of a cluster, as the CLI and the runtime manager read them from the management API."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import Any, Self
 

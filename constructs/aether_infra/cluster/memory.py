@@ -1,7 +1,5 @@
 """Memory of a node: the Java heap and the JVM's overhead."""
 
-from __future__ import annotations
-
 from math import ceil
 from typing import Final
 

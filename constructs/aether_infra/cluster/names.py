@@ -1,7 +1,5 @@
 """Names of resources."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 

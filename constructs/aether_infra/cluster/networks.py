@@ -1,7 +1,5 @@
 """IPv4 CIDR ranges."""
 
-from __future__ import annotations
-
 from ipaddress import IPv4Network
 from typing import Final
 

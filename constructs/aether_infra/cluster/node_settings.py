@@ -1,7 +1,5 @@
 """The paths and variables that a node reserves, and the `aether.toml` that it reads when it starts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The ports of a node, and the health checks that load balancers run against them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from attrs import frozen

@@ -4,8 +4,6 @@ An entry is compared with the template of a route, such as `/items/{id}`, and ne
 path can match an entry that its route does not match. The web repairs apply the same rule on the nodes.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """How `max_concurrent_requests` reaches the nodes: see `bundle/supervisor/main/limit-requests.sh`."""
 
-from __future__ import annotations
-
 from typing import Final
 
 MAX_LIMIT: Final = 5000

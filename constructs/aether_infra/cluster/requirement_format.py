@@ -3,14 +3,12 @@
 The items are those that `aether-infra requirements` prints: IAM statements, and rules as EC2's `IpPermission`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from hashlib import sha256
 from ipaddress import ip_network
-from typing import Any, Final, Literal, Self, TypeAlias
+from typing import Any, Final, Literal, Self
 
 from attrs import asdict, evolve, field, frozen
 
@@ -30,7 +28,7 @@ PEERS: Final = {
     "UserIdGroupPairs": "GroupId",
 }
 """The lists of peers in an `IpPermission`, each with the field that identifies a peer."""
-Part: TypeAlias = Literal[
+type Part = Literal[
     "trust_policy", "permissions_policy", "managed_policy_arns", "deployer_policy", "ingress", "egress"
 ]
 

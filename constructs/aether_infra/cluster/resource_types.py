@@ -3,8 +3,6 @@
 `review/review.toml` describes the format. The files are data, so their readers import no cloud.
 """
 
-from __future__ import annotations
-
 import re
 import tomllib
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """How the core nodes restart: one at a time, or all at once. `Release.restart_policy` selects one."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from typing import ClassVar, Final

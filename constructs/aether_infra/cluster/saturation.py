@@ -1,7 +1,5 @@
 """When the core nodes are saturated, and what to do about it. `alerts.yml` has the same rule for Prometheus."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from statistics import fmean

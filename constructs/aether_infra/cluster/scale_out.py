@@ -1,7 +1,5 @@
 """The size of a scale-out, for autoscalers that take fixed steps instead of tracking a target."""
 
-from __future__ import annotations
-
 from math import ceil
 from typing import Final
 

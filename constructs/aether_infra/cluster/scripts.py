@@ -1,7 +1,5 @@
 """Load the scripts that are part of a resource, such as user data. Without comments, editing one replaces nothing."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

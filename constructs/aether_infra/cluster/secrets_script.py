@@ -1,7 +1,5 @@
 """The shell script with which a VM reads its secret environment variables."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 

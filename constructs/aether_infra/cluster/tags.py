@@ -1,9 +1,7 @@
 """Tags (labels) that the runtime manager, the CLI and Aether itself use to find the nodes of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 CLUSTER: Final = "aether-cluster"
 """Name of the cluster that owns the resource. The runtime manager ignores resources without this tag."""
@@ -25,7 +23,7 @@ SPOT_POOL: Final = "spot"
 SYSTEM_POOL: Final = "system"
 """Pool of small VMs for the Kubernetes add-ons."""
 
-Role: TypeAlias = Literal["core", "worker"]
+type Role = Literal["core", "worker"]
 
 
 def node_tags(

@@ -4,8 +4,6 @@ A string contains `${TfToken[…]}`, a list has the only item `#{TfToken[…]}`,
 number is a huge negative float. This module does not import cdktf, so the configuration can use it too.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping

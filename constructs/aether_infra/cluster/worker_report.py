@@ -13,8 +13,6 @@ The key also names the versions that the worker cannot start:
 The leader's key `aether-infra.overdue` has `ID:GENERATION` for each report that has been behind for too long.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from contextlib import suppress

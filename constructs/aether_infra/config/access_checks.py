@@ -1,7 +1,5 @@
 """The errors and warnings about `public_routes` and `cors_origins` that files and constructs share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from aether_infra.cluster.access_lists import PUBLIC_ROUTES, AccessList

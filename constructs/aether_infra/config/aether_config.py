@@ -1,10 +1,8 @@
 """`AetherConfig`, the loaded configuration."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from datetime import date
-from typing import Any, Literal, TypeVar, cast, overload
+from typing import Any, Literal, cast, overload
 
 from attrs import field, frozen
 
@@ -15,8 +13,6 @@ from aether_infra.config.keys import Table, keys_of, objects_of
 from aether_infra.config.section import CloudSection
 from aether_infra.config.shared_tables import SharedTables
 from aether_infra.errors import Problem
-
-Section = TypeVar("Section", bound=CloudSection)
 
 
 @frozen(kw_only=True)
@@ -44,10 +40,10 @@ class AetherConfig(SharedTables):
         return [f"{name}{part}" for name, section in self.sections.items() for part in section.stack_suffixes]
 
     @overload
-    def section(self, cloud: type[Section]) -> Section: ...
+    def section[Section: CloudSection](self, cloud: type[Section]) -> Section: ...
     @overload
     def section(self, cloud: str) -> CloudSection: ...
-    def section(self, cloud: type[Section] | str) -> CloudSection:
+    def section(self, cloud: type[CloudSection] | str) -> CloudSection:
         """The table of a cloud, by its name or class. Raises `KeyError` if the file has no such table."""
         return self.sections[cloud if isinstance(cloud, str) else cloud.cloud]
 

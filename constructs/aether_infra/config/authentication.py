@@ -4,8 +4,6 @@ Sources, in https://github.com/pragmaticalabs/pragmatica at 1.0.0-alpha and as o
 SecurityMode.java, JwksUrl.java, JwtKeyMode.java and AppHttpServer.java.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final

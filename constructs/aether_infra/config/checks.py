@@ -1,7 +1,5 @@
 """Constraints on values. Error messages, the JSON Schema and the reference page are all generated from them."""
 
-from __future__ import annotations
-
 import json
 import re
 import unicodedata

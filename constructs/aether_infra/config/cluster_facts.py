@@ -1,10 +1,8 @@
 """What the safeguards and the warnings know about a cluster, whether it comes from a file or a construct."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Sequence
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal
 
 from attrs import frozen
 
@@ -15,7 +13,7 @@ from aether_infra.messages.wording import Phrase, Text
 
 APPLICATION_MODE: Final = "app-http.security_mode"
 MANAGEMENT_MODE: Final = "management.security_mode"
-RangesKey: TypeAlias = Literal["allowed_cidrs", "management_cidrs"]
+type RangesKey = Literal["allowed_cidrs", "management_cidrs"]
 RANGES_KEYS: Final[tuple[RangesKey, ...]] = ("allowed_cidrs", "management_cidrs")
 ADD_CERTIFICATE: Final = Text(
     Phrase(file="set domain in [cloud], or a certificate", construct="give the load balancer a certificate")

@@ -4,8 +4,6 @@ Sources, in https://github.com/pragmaticalabs/pragmatica at 1.0.0-alpha and as o
 AppHttpServer.java and DynamicConfigManager.java.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterator, Mapping

@@ -3,8 +3,6 @@
 The nodes apply the same rules for TLS to a URL from a secret: see `bundle/java/service/Tls.java`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final
@@ -84,7 +82,7 @@ def _check_certificates(source: Datasource) -> Iterator[Problem]:
             ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(
                 cadata=text.encode("ascii", "ignore").decode()
             )
-    except (ssl.SSLError, ValueError):
+    except ssl.SSLError, ValueError:
         hint = "give the text of the file, from -----BEGIN CERTIFICATE----- on and without indentation"
         yield Problem(f"{source.path}.{CA_KEY}", "must be certificates in PEM format", hint)
 

@@ -4,8 +4,6 @@ Sources, in https://github.com/pragmaticalabs/pragmatica at 1.0.0-alpha: AsyncSq
 JdbcSqlConnectorFactory.java. The node's JAR has no JDBC driver.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Final
 

@@ -3,8 +3,6 @@
 Source: DatabaseConnectorConfig.java in https://github.com/pragmaticalabs/pragmatica at 1.0.0-alpha.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final

@@ -4,8 +4,6 @@
 also hides whatever may be one.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Checks that span several tables. The loader calls each one with the `AetherConfig`."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Finds conflicts between configurations that are deployed side by side."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from attrs import evolve

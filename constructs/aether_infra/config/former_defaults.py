@@ -1,7 +1,5 @@
 """The defaults that have changed since 0.14.0. A cluster that was deployed with one must say what it wants now."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from aether_infra.cluster.aether_versions import DEFAULT_IMAGE

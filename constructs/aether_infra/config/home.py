@@ -1,7 +1,5 @@
 """Paths in the home directory, which a container's user may not have."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

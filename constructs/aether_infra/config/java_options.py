@@ -4,8 +4,6 @@ Source: https://docs.oracle.com/en/java/javase/25/docs/specs/man/java.html, "Usi
 Environment Variable" (as of 2026-12).
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ Each cloud lists its dates in `<cloud>/lifecycle.py` and assigns them to `CloudS
 reads the clock: callers pass the date.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from datetime import date, timedelta

@@ -3,8 +3,6 @@
 Only the keys that affect the infrastructure are declared here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import ceil
 from typing import ClassVar, Final, Literal

@@ -1,7 +1,5 @@
 """Helpers for validation messages: formatting values and key paths, and suggesting corrections."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator, Sequence

@@ -4,8 +4,6 @@ A load balancer with a public address sees a private client as its NAT gateway's
 no route from the internet. These are warnings, because a fix would widen access or replace the load balancer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Generates `docs/configuration.md`, the reference page for `aether.toml`."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """How Docker logs in to a cloud's container registry, for `image push` and for the exported `push-image.sh`."""
 
-from __future__ import annotations
-
 import re
 
 from attrs import frozen

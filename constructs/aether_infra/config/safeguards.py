@@ -4,8 +4,6 @@ These errors stop a synthesis. They do not stop the commands that operate or des
 owner needs those most when the cluster is unsafe.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterator

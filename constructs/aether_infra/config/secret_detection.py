@@ -1,7 +1,5 @@
 """Detects secrets, which must not be stored in `aether.toml` or printed in messages."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

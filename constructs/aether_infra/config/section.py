@@ -1,12 +1,10 @@
 """`CloudSection`, the base class of the per-cloud tables such as `[cloud.aws]`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import IPv4Network
 from types import ModuleType
-from typing import Any, ClassVar, Final, Literal, Self, TypeAlias
+from typing import Any, ClassVar, Final, Literal, Self
 
 from attrs import field, frozen
 
@@ -36,7 +34,7 @@ KUBERNETES_SECRET: Final = string(
     "kubernetes:SECRET/KEY",
     secret=True,
 )
-Architecture: TypeAlias = Literal["x86_64", "arm64"]
+type Architecture = Literal["x86_64", "arm64"]
 
 
 @frozen(kw_only=True)

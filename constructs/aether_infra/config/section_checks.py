@@ -1,7 +1,5 @@
 """Checks that apply to the table of every cloud. The loader calls each one with each `CloudSection`."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Validates the tables of `aether.toml` that are passed to the nodes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Container, Iterator, Mapping
 from datetime import date, time

@@ -1,7 +1,5 @@
 """The part of `aether.toml` that is the same for every cloud."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, ClassVar, Final

@@ -1,7 +1,5 @@
 """Renders a configuration with all its defaults as equivalent TOML, for `validate --show`."""
 
-from __future__ import annotations
-
 import re
 from copy import deepcopy
 from typing import Any

@@ -1,7 +1,5 @@
 """Derives a separate state location for each stack from `[cloud.state]`."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

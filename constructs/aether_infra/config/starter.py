@@ -1,7 +1,5 @@
 """Generates the `aether.toml` that `init` writes: the user's answers, plus common keys as comments."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping

@@ -3,8 +3,6 @@
 Source: https://developer.hashicorp.com/terraform/language/backend and the page of each backend (as of 2026-11).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any, ClassVar, Final

@@ -4,8 +4,6 @@ GitLab accepts a write only with that state's own lock. On other servers, a fore
 Source: https://developer.hashicorp.com/terraform/language/backend/http (as of 2027-01).
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from typing import Any

@@ -4,14 +4,12 @@ A summary maps subjects, such as `heap` or `cloud.aws.nat`, to strings. A value 
 a digest, which shows only whether it has changed. Summaries are in users' states, so subjects must keep their names.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib
 from collections.abc import Collection, Iterator, Mapping
 from hashlib import sha256
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from attrs import frozen
 
@@ -27,7 +25,7 @@ from aether_infra.config.keys import Table, keys_of, objects_of
 from aether_infra.config.problems import join_path
 from aether_infra.config.section import CloudSection
 
-Summary: TypeAlias = Mapping[str, str]
+type Summary = Mapping[str, str]
 
 SUMMARY_OUTPUT: Final = "aether_summary"
 """The Terraform output with the summary. In a team's own stack, the cluster's name is appended."""
@@ -81,7 +79,7 @@ class Fact:
         return json.dumps(self.value, ensure_ascii=False, default=str)
 
 
-Facts: TypeAlias = dict[str, Fact]
+type Facts = dict[str, Fact]
 
 
 def hide(value: Any) -> str:

@@ -1,7 +1,5 @@
 """Reads and parses TOML files in any Unicode encoding and with any line ending: Windows tools often write UTF-16."""
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

@@ -1,7 +1,5 @@
 """Explains TOML syntax errors. For a common mistake, such as curly quotes, the hint shows the corrected line."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 import unicodedata

@@ -1,7 +1,5 @@
 """Suggests what a misspelled or misplaced key was meant to be."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from collections.abc import Iterable, Iterator, Mapping, Sequence

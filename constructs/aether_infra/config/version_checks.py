@@ -3,8 +3,6 @@
 Source, in https://github.com/pragmaticalabs/pragmatica at 1.0.0-alpha and as of 2026-11: ConfigLoader.java.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from aether_infra.cluster.access_lists import ACCESS_LISTS

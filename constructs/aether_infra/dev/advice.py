@@ -1,7 +1,5 @@
 """Replace the advice in the messages of `app deploy` where it does not fit a local node."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

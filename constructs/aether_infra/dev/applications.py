@@ -1,7 +1,5 @@
 """Find out which of the command's paths belong to which application."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 

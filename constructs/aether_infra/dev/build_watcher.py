@@ -1,12 +1,10 @@
 """Notice when a build has replaced the files of an application."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 from aether_infra.applications.jars import Blueprint, Slice, read_files
 from aether_infra.dev.advice import adapt_advice
@@ -18,8 +16,8 @@ QUIET_SECONDS: Final = 1
 PATIENT_SECONDS: Final = 5
 """The same if some are old, missing or unreadable, because the build is probably still running."""
 
-Build: TypeAlias = tuple[Blueprint, list[Slice]]
-_Snapshot: TypeAlias = Mapping[Path, tuple[int, int, int]]
+type Build = tuple[Blueprint, list[Slice]]
+type _Snapshot = Mapping[Path, tuple[int, int, int]]
 """The inode, size and modification time of each file that exists."""
 
 
@@ -60,7 +58,7 @@ class Builds:
         try:
             with adapt_advice():
                 build = read_files([*snapshot])
-        except (ConfigError, OSError):
+        except ConfigError, OSError:
             if is_patient or self._take_snapshot() != snapshot:
                 return None
             self._handled = snapshot

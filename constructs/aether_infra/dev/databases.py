@@ -1,7 +1,5 @@
 """Turn the URLs of `--database` into the node's table `[database]`."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping, Sequence

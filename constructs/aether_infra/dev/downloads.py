@@ -1,7 +1,5 @@
 """Download the node's JAR and the JDBC driver once, and verify them at each use."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -1,7 +1,5 @@
 """Find a Java that can run the node."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil
@@ -44,6 +42,6 @@ def _read_properties(executable: str) -> dict[str, str]:
         done = subprocess.run(  # noqa: S603 - the user's own Java
             command, env=environment, capture_output=True, timeout=TIMEOUT_SECONDS, check=True
         )
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return {}
     return dict(re.findall(r"(?m)^ +([\w.]+) = (.*?)\r?$", os.fsdecode(done.stderr)))

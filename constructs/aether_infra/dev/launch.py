@@ -1,7 +1,5 @@
 """The files, command and environment of a local node. Everything that it reads or writes is in one directory."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """Start a local node, check that it is safe to use, and remove it without a trace."""
 
-from __future__ import annotations
-
 import os
 import re
 import secrets

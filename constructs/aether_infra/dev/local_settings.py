@@ -4,8 +4,6 @@ Only listed keys pass, so a table that this module does not know never reaches t
 validated: they may refer to variables that only a pipeline has.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path

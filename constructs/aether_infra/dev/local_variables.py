@@ -1,7 +1,5 @@
 """Read the variables of `--env` and `--env-file`. Any value may be a secret, so no message quotes one."""
 
-from __future__ import annotations
-
 import io
 import os
 import re

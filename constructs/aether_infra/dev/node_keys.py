@@ -1,7 +1,5 @@
 """The API keys of a local node: those that the user has chosen, and otherwise random ones."""
 
-from __future__ import annotations
-
 import re
 import secrets
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -1,12 +1,10 @@
 """`[cloud.digitalocean]`: its keys, and the DigitalOcean limits that they are validated against."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Network
 from itertools import product
-from typing import ClassVar, Final, Literal, Self, TypeAlias
+from typing import ClassVar, Final, Literal, Self
 
 from attrs import frozen
 
@@ -42,7 +40,7 @@ UUID: Final = string(
 )
 _ONE_SITE: Final = "a DigitalOcean region is a single data center without zones"
 MANAGER_SIZE: Final = "s-1vcpu-2gb"
-RegistryTier: TypeAlias = Literal["starter", "basic", "professional"]
+type RegistryTier = Literal["starter", "basic", "professional"]
 
 
 def droplet_memory_mib(size: str) -> int | None:

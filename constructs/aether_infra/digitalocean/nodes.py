@@ -1,7 +1,5 @@
 """The runtime manager's node provider for DigitalOcean: Droplets or DOKS pods."""
 
-from __future__ import annotations
-
 import gzip
 import os
 from base64 import b64decode

@@ -1,7 +1,5 @@
 """Lets the lists of CIDR ranges in an exported module have more items than the configuration had."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

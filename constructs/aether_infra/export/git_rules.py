@@ -1,7 +1,5 @@
 """The rules with which Git keeps a module intact. They take precedence over those of parent directories."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """Converts Terraform JSON to readable HCL."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Splits an exported stack into the files of a module."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from functools import partial

@@ -1,7 +1,5 @@
 """Renders a module's shell scripts and README from the templates here, whose placeholders are uppercase words."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Final

@@ -4,8 +4,6 @@ On AWS and Google Cloud, the provider's configuration holds the tags. A child mo
 them as an argument. With `providers.tf` that argument stays unset, and the plan equals that of the stack.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, Final

@@ -5,8 +5,6 @@ variable. Wherever a probe value appears in the second stack, the module uses th
 With its exported values, the module is therefore always identical to the configured stack.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from functools import cached_property
@@ -135,7 +133,9 @@ class Variables:
         if isinstance(configured, dict) and isinstance(other, dict):
             return self._merge_tables(configured, other)
         if isinstance(configured, list) and isinstance(other, list):
-            return list(map(self.merge, configured, other)) if len(configured) == len(other) else configured
+            if len(configured) != len(other):
+                return configured
+            return list(map(self.merge, configured, other, strict=True))
         return configured if configured == other else self._merge_value(configured, other)
 
     def _merge_tables(self, configured: dict[str, Any], other: dict[str, Any]) -> dict[str, Any]:

@@ -4,8 +4,6 @@ Terraform allows no variable in `prevent_destroy`. So the guards stay in the mod
 value. `functions.sh` reads it from the state, and lifts the guards with an override file while it is false.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 

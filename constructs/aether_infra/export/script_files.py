@@ -1,7 +1,5 @@
 """Names the files in which an exported module keeps its long scripts."""
 
-from __future__ import annotations
-
 from functools import cached_property
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """The stack to export: its JSON, plus information that only cdktf's construct tree has."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path

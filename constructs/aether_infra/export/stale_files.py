@@ -1,7 +1,5 @@
 """Deletes the files that only the previous export in a directory needed."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager

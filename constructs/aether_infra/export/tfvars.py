@@ -1,7 +1,5 @@
 """Locates the assignments in a `.tfvars` file, so that one can change while the rest keeps its comments."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final

@@ -1,11 +1,9 @@
 """`[cloud.gcp]`: its keys, and the Google Cloud limits that they are validated against."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from ipaddress import IPv4Network
-from typing import ClassVar, Final, Literal, Self, TypeAlias
+from typing import ClassVar, Final, Literal, Self
 
 from attrs import frozen
 
@@ -82,7 +80,7 @@ ADD_CERTIFICATE: Final = Text(
 IAP_TUNNEL: Final = "a tunnel through Identity-Aware Proxy"
 MAX_ZONES: Final = 8
 ZONE: Final = string(rf"{REGION_PATTERN}-[a-h]", "a zone", "us-central1-a")
-ReleaseChannel: TypeAlias = Literal["rapid", "regular", "stable", "extended"]
+type ReleaseChannel = Literal["rapid", "regular", "stable", "extended"]
 
 
 def default_machine_type(region: str, e2_type: str) -> str:

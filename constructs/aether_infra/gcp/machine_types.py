@@ -1,7 +1,5 @@
 """Properties of Compute Engine machine types, derived from their names."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The runtime manager's node provider for Google Cloud: Compute Engine instances or GKE pods."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress

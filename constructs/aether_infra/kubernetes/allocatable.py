@@ -3,8 +3,6 @@
 The estimates are upper bounds: a pod that exceeds one cannot be scheduled, and add-ons may leave even less.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import inf
 from typing import Final

@@ -1,7 +1,5 @@
 """`[cloud.kubernetes]`: an existing Kubernetes cluster."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from typing import Any, ClassVar, Final, Literal, Self

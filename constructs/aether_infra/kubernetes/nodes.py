@@ -4,8 +4,6 @@ The manager creates worker pods itself so that it knows their ids. The worker De
 only serves as the pod template.
 """
 
-from __future__ import annotations
-
 import json
 import ssl
 from collections.abc import Callable, Iterator, Mapping
@@ -58,7 +56,7 @@ def translate_errors(action: str) -> Iterator[None]:
     except client.ApiException as error:
         try:
             text = json.loads(error.body or "")["message"]
-        except (ValueError, TypeError, KeyError):
+        except ValueError, TypeError, KeyError:
             text = error.reason
         temporary = error.status in {0, HTTPStatus.CONFLICT}
         full = "exceeded quota" in str(text)
@@ -101,7 +99,7 @@ class KubernetesNodes:
         configuration.retries = 0  # The manager retries failed calls itself.
         connection: Any = client.ApiClient(configuration)
         if configuration.verify_ssl and configuration.ssl_ca_cert:
-            # Python 3.13 rejects the CAs of older clusters, which have no key identifier. The chain and the host name
+            # Python rejects the CAs of older clusters, which have no key identifier. The chain and the host name
             # are still verified. Source: https://github.com/kubernetes-client/python/issues/2394
             context = urllib3.util.create_urllib3_context()
             context.verify_flags &= ~ssl.VERIFY_X509_STRICT

@@ -1,7 +1,5 @@
 """Names of the node pools, and how pods select one."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from aether_infra.cluster.tags import NODE_POOL, POOL_LABEL, SPOT_POOL, SYSTEM_POOL

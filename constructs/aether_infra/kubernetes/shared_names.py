@@ -1,7 +1,5 @@
 """Names and labels that the infrastructure, the workload and the runtime manager share."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Final

@@ -1,7 +1,5 @@
 """Client for the nodes' management API: health, load and draining."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math
@@ -326,7 +324,7 @@ class AetherClient:
             raise AetherError(f"{node.node_id} did not respond to {path}: {reason}") from error
         try:
             document = json.loads(body, object_hook=partial(self._use_stable_names, node))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             document = None
         return response.status_code, document if isinstance(document, dict | list) else None
 

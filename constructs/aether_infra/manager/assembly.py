@@ -1,7 +1,5 @@
 """Assembles the manager of one cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Mapping

@@ -1,18 +1,15 @@
 """The interface between the manager and a cloud. Each cloud implements it in its `nodes.py`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime
-from typing import Any, Literal, Protocol, TypeAlias, TypeVar
+from typing import Any, Literal, Protocol
 
 from attrs import NOTHING, field, fields_dict, frozen
 
 from aether_infra.cluster.tags import Role
 from aether_infra.errors import AetherInfraError
 
-T = TypeVar("T")
-NodeState: TypeAlias = Literal["starting", "running", "stopping"]
+type NodeState = Literal["starting", "running", "stopping"]
 
 
 class CloudError(AetherInfraError):
@@ -132,7 +129,7 @@ class NodeProvider(Protocol):
         """Create, replace or delete a record in the cluster's DNS zone."""
 
 
-def read_settings(settings: type[T], runtime_output: Mapping[str, Any]) -> T:
+def read_settings[T](settings: type[T], runtime_output: Mapping[str, Any]) -> T:
     """Read settings from the Terraform output `runtime`.
 
     Args:

@@ -1,7 +1,5 @@
 """Estimates a cluster's load from the CPU utilization of its nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from math import inf
 from statistics import fmean

@@ -1,7 +1,5 @@
 """Scales the workers with the load and replaces unhealthy ones. It never changes core nodes."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import Counter

@@ -5,8 +5,6 @@ particular, peers keep listing a dead node, and keep reporting a dead leader, fo
 a worker. The health port has the files of `report-worker.sh` and `publish-metrics.sh`.
 """
 
-from __future__ import annotations
-
 import json
 import time
 import zlib

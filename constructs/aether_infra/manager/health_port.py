@@ -1,7 +1,5 @@
 """Client for the nodes' health port, on which their supervisors respond even if Aether is overloaded."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Iterable
@@ -73,7 +71,7 @@ class HealthPortClient:
                 report = WorkerReport.parse(text)
             # A report can be out of date while the worker starts an application.
             is_serving = await self._read_file(node, "/serving") is not None
-        except (_UnreadableError, ValueError):
+        except _UnreadableError, ValueError:
             return None
         metrics = ""
         with suppress(_UnreadableError):

@@ -1,7 +1,5 @@
 """The manager's HTTP API (`/api/cloud`), health checks, metrics and dashboard."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import hashlib

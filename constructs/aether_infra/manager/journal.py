@@ -1,24 +1,22 @@
 """The journal: a SQLite write-ahead record of every operation and event. Only one process can open it at a time."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal
 
 from attrs import asdict, evolve, field, fields, frozen
 
 from aether_infra.cluster.tags import Role
 from aether_infra.errors import AetherInfraError
 
-Kind: TypeAlias = Literal["create", "terminate", "drain", "activate", "dns"]
-State: TypeAlias = Literal["running", "undoing", "succeeded", "failed", "cancelled"]
+type Kind = Literal["create", "terminate", "drain", "activate", "dns"]
+type State = Literal["running", "undoing", "succeeded", "failed", "cancelled"]
 
-DesiredState: TypeAlias = Literal["serve", "drain", "terminate"]
+type DesiredState = Literal["serve", "drain", "terminate"]
 DESIRED_STATES: Final[Mapping[Kind, DesiredState]] = {
     "activate": "serve",
     "drain": "drain",

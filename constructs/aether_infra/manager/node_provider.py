@@ -1,7 +1,5 @@
 """Logic that the clouds' node providers share: zone selection, tags and error classification."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import zlib
@@ -9,7 +7,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from http import HTTPStatus
-from typing import Any, ClassVar, Generic, TypeVar
+from typing import Any, ClassVar
 
 from attrs import frozen
 
@@ -26,10 +24,7 @@ class ProviderSettings:
     """Name or id of the scaling group whose workers predate the manager."""
 
 
-Settings = TypeVar("Settings", bound=ProviderSettings)
-
-
-class BaseProvider(ABC, Generic[Settings]):
+class BaseProvider[Settings: ProviderSettings](ABC):
     """Base class of the `NodeProvider`s whose instances are identified by tags.
 
     The manager retries failed calls itself, so subclasses must disable their SDK's retries.

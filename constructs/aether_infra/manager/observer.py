@@ -1,20 +1,16 @@
 """Combines the cloud's list of instances with the health that the nodes report."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from pathlib import Path
 from traceback import extract_tb
-from typing import Final, TypeVar
+from typing import Final
 
 from attrs import define, field, frozen
 
 from aether_infra.manager.aether import AetherClient, Health
 from aether_infra.manager.cloud_interface import CloudError, Node, NodeProvider
 from aether_infra.manager.health_port import HealthPortClient
-
-T = TypeVar("T")
 
 CLOUD_SECONDS: Final = 180.0
 """Deadline for a cloud API call. The SDKs normally time out sooner."""
@@ -94,7 +90,7 @@ class Observer:
         return [node for node in known if not {node.id, node.node_id} & listed]
 
 
-async def call_cloud(request: Callable[..., T], *arguments: object) -> T:
+async def call_cloud[T](request: Callable[..., T], *arguments: object) -> T:
     """Run a blocking SDK call in a thread.
 
     Raises:

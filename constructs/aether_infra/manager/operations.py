@@ -5,15 +5,13 @@ next step. Because no plan is stored, failed steps, crashes and external changes
 iteration sees what is missing. The same loop rolls back operations that failed or were cancelled.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import secrets
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from functools import partial
 from math import inf
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from attrs import define, evolve, field, frozen
 
@@ -53,7 +51,7 @@ MISSING_SECONDS: Final = 60.0
 """An instance that has not been listed for this long is gone. Listings are eventually consistent."""
 REFRESH_SECONDS: Final = 600.0
 """Interval at which workers are registered with the load balancer again, to undo external changes."""
-Step: TypeAlias = Callable[[], Coroutine[Any, Any, None]]
+type Step = Callable[[], Coroutine[Any, Any, None]]
 
 
 class RejectedError(AetherInfraError):

@@ -1,7 +1,5 @@
 """The HTTP server. It limits every request so that unauthenticated clients cannot exhaust the manager."""
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import logging

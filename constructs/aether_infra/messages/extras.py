@@ -4,8 +4,6 @@ The command names the extra's requirements, and never this package. No index has
 somebody else's, and installing it from its source again could change its version.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Progress and warnings on standard error, safe for untrusted strings from nodes and files."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """The text of a problem, with the keys that it names as data, so that it can be rendered for a file or a construct."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Self
 

@@ -1,7 +1,5 @@
 """Asks the core nodes to admit nodes without the cluster's secret: see `guard-port.sh`."""
 
-from __future__ import annotations
-
 import time
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Checks the manager and the workers. A cluster serves without them, but not as it was configured."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from aether_infra.messages.plural import count

@@ -1,7 +1,5 @@
 """Explains the problems that the nodes' supervisors report. `alerts.yml` has an alert for each of them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from enum import Enum, auto
 from typing import Final

@@ -1,7 +1,5 @@
 """Connects to a deployed cluster: its cloud, its keys and its management API."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Final

@@ -1,7 +1,5 @@
 """Says why a node is not ready. A platform knows at most that a container has exited, so this reads its log."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress

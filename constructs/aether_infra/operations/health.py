@@ -1,7 +1,5 @@
 """Checks the health of a cluster through its management API."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """The result of a health check, and the errors that it raises."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Rotates the generated API keys of a cluster, so that the keys in use work on every node at every moment."""
 
-from __future__ import annotations
-
 import hashlib
 from typing import Final
 

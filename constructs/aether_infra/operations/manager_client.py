@@ -1,7 +1,5 @@
 """Connects to the manager of a cluster."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Merges the nodes' logs with Aether's events, and selects entries by their level."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -21,7 +19,7 @@ from aether_infra.remote.cli_output import parse
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.node_logs import LogEntry
 
-Source = Callable[[datetime], Iterable[LogEntry]]
+type Source = Callable[[datetime], Iterable[LogEntry]]
 
 
 class Level(IntEnum):

@@ -1,7 +1,5 @@
 """Warn of nodes that run without the repairs of Aether. The CLI derives these warnings from each node's JVM report."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Which nodes are healthy, according to both Aether and the platform."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor

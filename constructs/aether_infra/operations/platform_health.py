@@ -1,7 +1,5 @@
 """Adds the platform's view to a health check, which is all that is left if no node responds."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from http import HTTPStatus

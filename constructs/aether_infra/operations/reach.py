@@ -1,7 +1,5 @@
 """Checks, before anything changes, that a restart can reach whatever it needs."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from http import HTTPStatus

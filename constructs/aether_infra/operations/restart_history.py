@@ -1,7 +1,5 @@
 """Why nodes have restarted, according to their supervisors and to the platform."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime, timedelta

@@ -4,8 +4,6 @@ The record is stored on the platform, so it works across computers and without a
 background, and it expires if the owner dies.
 """
 
-from __future__ import annotations
-
 import getpass
 import re
 import secrets

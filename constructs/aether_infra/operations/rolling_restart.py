@@ -1,7 +1,5 @@
 """Restarts the nodes of a cluster without losing its quorum."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from contextlib import suppress

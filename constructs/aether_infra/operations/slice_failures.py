@@ -1,7 +1,5 @@
 """Says why a core node does not run a slice."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from aether_infra.applications import responses

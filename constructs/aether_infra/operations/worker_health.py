@@ -1,7 +1,5 @@
 """Adds the workers to a health check."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from typing import Final

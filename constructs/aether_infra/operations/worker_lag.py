@@ -1,7 +1,5 @@
 """Finds the workers that may serve the wrong code."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Lists workers, which Aether does not know, from their reports and the platform's inventory."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from enum import StrEnum

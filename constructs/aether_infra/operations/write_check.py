@@ -1,7 +1,5 @@
 """Checks that a cluster accepts writes, without disturbing a core node that is starting: see `track-start.sh`."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """`[cloud.oracle]`: its keys, and the Oracle Cloud limits that they are validated against."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from ipaddress import IPv4Network

@@ -1,7 +1,5 @@
 """Support windows on Oracle Cloud."""
 
-from __future__ import annotations
-
 from datetime import date
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The runtime manager's node provider for Oracle Cloud: compute instances or OKE pods."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager

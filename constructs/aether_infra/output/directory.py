@@ -4,8 +4,6 @@ Each stack has a subdirectory `stacks/<name>`. Besides the synthesized files, it
 file, plans and possibly local state. Synthesis never touches those.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -4,8 +4,6 @@ A local state's path is relative to its stack's directory. `cdktf` writes the st
 and `aether-infra` writes them to `cdktf.out`, so one path can name two files.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

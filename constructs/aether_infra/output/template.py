@@ -1,7 +1,5 @@
 """Parses and quotes Terraform string templates, in which `${…}` and `%{…}` are interpolated and `$${` means `${`."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any, Final

@@ -4,8 +4,6 @@ The provider records an object only once it is ready, so an interrupted deployme
 cluster's own if they have its labels and the names that the plan would create, in a place that has been verified.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress

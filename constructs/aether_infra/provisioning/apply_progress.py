@@ -1,7 +1,5 @@
 """Reports in words what an apply is doing."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Final

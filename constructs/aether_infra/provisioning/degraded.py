@@ -1,7 +1,5 @@
 """Finds a plan that would restart a working core node while another is down, where the stack cannot check that."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Plans, reviews and applies the stacks of a verified target."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 

@@ -1,7 +1,5 @@
 """Finds a deployed cluster in the Terraform state of an `aether.toml`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Deletes what the states of a verified target own, in dependency order, and verifies that nothing still runs."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

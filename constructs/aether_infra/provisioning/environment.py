@@ -3,8 +3,6 @@
 Source: https://developer.hashicorp.com/terraform/cli/config/environment-variables (as of 2026-12).
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Runs `terraform init`, unless nothing that it depends on has changed."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Callable, Iterator

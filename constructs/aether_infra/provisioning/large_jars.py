@@ -1,7 +1,5 @@
 """Keeps a deployment from removing the repairs while the applications have JARs that need them."""
 
-from __future__ import annotations
-
 from aether_infra.applications.desired import UNKNOWN, SharedState
 from aether_infra.applications.jars import base_of
 from aether_infra.applications.packaging.uploads import MAX_JAR_MIB

@@ -1,7 +1,5 @@
 """Shows the platform's view of the core nodes while Terraform waits for them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """Observes whether a deployment has succeeded."""
 
-from __future__ import annotations
-
 import os
 import time
 

@@ -1,7 +1,5 @@
 """Finds `aether.toml` from any directory, and the directory that has its local state and its output."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Queries a cloud through a stack's own provider, so with exactly the credentials that a plan would use."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Mapping

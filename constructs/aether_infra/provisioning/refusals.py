@@ -3,8 +3,6 @@
 A test reaches each function of this module, and follows the remedies that it prints: see `test_remedies.py`.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path

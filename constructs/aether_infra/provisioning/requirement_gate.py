@@ -1,7 +1,5 @@
 """Stops a deployment that needs more from existing roles or security groups, until that is known to be in place."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Keeps a deployment from taking the requests of another service on a shared listener."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

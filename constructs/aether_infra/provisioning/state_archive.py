@@ -3,8 +3,6 @@
 On a cloud, the state names an account, which outlives the cluster, so Terraform sees for itself what was deleted.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from contextlib import suppress

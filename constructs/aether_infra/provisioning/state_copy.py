@@ -7,8 +7,6 @@ waiting. Terraform's own backup has only the state from before the run.
 Source: `writeState` in https://github.com/hashicorp/terraform/blob/v1.11.4/internal/states/statemgr/filesystem.go
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

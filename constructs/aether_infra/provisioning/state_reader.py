@@ -5,8 +5,6 @@ A backend in an override file replaces the one of `[cloud.state]`.
 Source: https://developer.hashicorp.com/terraform/language/files/override
 """
 
-from __future__ import annotations
-
 import glob
 import json
 import os
@@ -82,7 +80,7 @@ def parse_state(text: str, stack: str) -> State:
             for instance in resource["instances"]
             if instance.get("attributes")
         ]
-    except (AttributeError, KeyError, TypeError, ValueError):
+    except AttributeError, KeyError, TypeError, ValueError:
         raise DamagedStateError(
             f"Terraform's state of {stack} is damaged: restore it from its backup"
         ) from None

@@ -5,13 +5,11 @@ provider reaches is compared with the identifiers in the state: before anything 
 more before a plan is applied, because credentials and contexts can change while a prompt is waiting.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from attrs import define, evolve, frozen
 
@@ -32,7 +30,7 @@ from aether_infra.remote.executables import AccessError
 from aether_infra.remote.preflight import Location, Preflight, Resource
 from aether_infra.review.plan import Plan, find_attribute, list_changes
 
-Command: TypeAlias = Literal["deploy", "destroy"]
+type Command = Literal["deploy", "destroy"]
 
 
 @frozen

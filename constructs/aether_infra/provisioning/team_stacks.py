@@ -1,7 +1,5 @@
 """Finds a deployed cluster in the Terraform state of a team's own stack."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -38,7 +36,7 @@ def is_team_stack(directory: Path) -> bool:
     """Check whether a synthesized stack has the output that a cluster construct adds to a team's own stack."""
     try:
         outputs = read_stack(directory).get("output", {})
-    except (OSError, OutputError):
+    except OSError, OutputError:
         return False
     return any(_describes_cluster(each.get("value")) for each in outputs.values())
 

@@ -4,8 +4,6 @@ Terraform would remove them, and so restart every core node. A stack cannot igno
 reading the live StatefulSet needs cluster-wide permissions. Only a plan shows them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

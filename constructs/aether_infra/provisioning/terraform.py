@@ -7,8 +7,6 @@ providers are then terminated. It treats that like any failed operation.
 Source: `StopProvider` in https://github.com/hashicorp/terraform-provider-kubernetes/blob/v2.38.0/manifest/provider/server.go
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -3,8 +3,6 @@
 Source: https://developer.hashicorp.com/terraform/internals/machine-readable-ui
 """
 
-from __future__ import annotations
-
 import json
 from typing import Final
 

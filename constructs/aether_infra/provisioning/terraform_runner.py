@@ -1,14 +1,12 @@
 """Runs Terraform or OpenTofu in the directory of one synthesized stack."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from attrs import define, evolve, field, frozen
 
@@ -43,7 +41,7 @@ from aether_infra.remote.executables import exit_on_termination
 from aether_infra.review.plan import Plan, find_attribute, parse_plan
 from aether_infra.review.synthesized_stack import Stack
 
-AttributesByAddress: TypeAlias = Mapping[str, Mapping[str, Any]]
+type AttributesByAddress = Mapping[str, Mapping[str, Any]]
 """The attributes of each managed resource, by address."""
 IDENTITY_BUG: Final = re.compile(r"(?ms)Unexpected Identity Change.*^kubernetes_\w+\.")
 """After an apply has timed out, the Kubernetes provider rejects its own state. From any other provider, this error

@@ -5,8 +5,6 @@ dependencies, and each core node depends on the rollout of the previous one. Eac
 temporary block that is built from the state, refers to nothing, and changes one argument.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -3,8 +3,6 @@
 Any other certificate of the account may need such a record, in any region, and now or later. So nothing is looked up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

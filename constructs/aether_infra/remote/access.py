@@ -1,7 +1,5 @@
 """The access to a running cluster. Each cloud assembles it in `create_access` of its `remote/access.py`."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 from attrs import define, field

@@ -4,10 +4,8 @@ A field matches a key regardless of case and punctuation: `task_arn` reads `task
 keys are ignored, and `null` selects the field's default.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
-from typing import Any, Final, TypeVar, get_origin
+from typing import Any, Final, get_origin
 
 import attrs
 from cattrs import BaseValidationError, Converter, transform_error
@@ -15,11 +13,10 @@ from cattrs.gen import make_dict_structure_fn
 
 from aether_infra.remote.executables import TIMEOUT_SECONDS, AccessError, Executable
 
-T = TypeVar("T")
 _CONVERTER: Final = Converter()
 
 
-def read(
+def read[T](
     cli: Executable,
     type_: type[T],
     command: str,
@@ -43,7 +40,7 @@ def read(
     return parse(type_, cli.query(command, *arguments, timeout=timeout), f"{cli.name} {command}", at)
 
 
-def parse(type_: type[T], document: Any, source: str, at: str = "") -> T:
+def parse[T](type_: type[T], document: Any, source: str, at: str = "") -> T:
     """Parse a JSON document. An error names fields but no values, which can be secrets."""
     if not document and get_origin(type_) is list:  # For an empty list, oci prints nothing and doctl `null`.
         return _CONVERTER.structure([], type_)
@@ -58,7 +55,7 @@ def parse(type_: type[T], document: Any, source: str, at: str = "") -> T:
     except BaseValidationError as error:
         problems = transform_error(error, f"$.{at}" if at else "$")
         raise AccessError(f"{unexpected}: {'; '.join(problems)}") from None
-    except (AttributeError, LookupError, TypeError, ValueError):
+    except AttributeError, LookupError, TypeError, ValueError:
         raise missing from None
 
 

@@ -1,7 +1,5 @@
 """Verifies that a cloud CLI reaches the cluster in the Terraform state."""
 
-from __future__ import annotations
-
 import re
 from abc import ABC, abstractmethod
 from collections import Counter

@@ -1,7 +1,5 @@
 """Names a cluster on the command line."""
 
-from __future__ import annotations
-
 import os
 
 from aether_infra.config.section import CloudSection

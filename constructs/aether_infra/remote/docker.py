@@ -1,7 +1,5 @@
 """Builds and pushes container images with the user's Docker."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """Runs external executables, such as Terraform and the cloud CLIs."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -19,7 +17,7 @@ from contextvars import ContextVar
 from itertools import takewhile
 from pathlib import Path
 from textwrap import shorten
-from typing import Any, Final, Self, TypeAlias
+from typing import Any, Final, Self
 
 from attrs import evolve, field, frozen
 
@@ -58,7 +56,7 @@ KLOG: Final = re.compile(r"^[IWEF]\d{4} \d\d:\d\d:\d\d\.\d+ +\d+ \S+:\d+] (.*)",
 """A log entry of kubectl, which logs each attempt of a request before it prints the error."""
 DENIED: Final = re.compile(r"AccessDenied|AuthorizationFailed|PERMISSION_DENIED|NotAuthorized|\(Forbidden\)")
 """The error codes for a missing permission in aws, az, gcloud, oci and kubectl."""
-Tunnel: TypeAlias = AbstractContextManager[Callable[[], bool]]
+type Tunnel = AbstractContextManager[Callable[[], bool]]
 """Keeps a local port forwarded, and yields a function that reports whether the forwarding process is still running."""
 
 

@@ -1,11 +1,9 @@
 """The platform's view of a cluster's nodes."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from datetime import datetime
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from attrs import evolve, field, frozen
 
@@ -13,7 +11,7 @@ from aether_infra.cluster.tags import node_id_of
 from aether_infra.errors import Remedy
 from aether_infra.remote.deployment import DeployedCluster
 
-Role: TypeAlias = Literal["core", "worker", "manager"]
+type Role = Literal["core", "worker", "manager"]
 ROLES: Final[tuple[Role, ...]] = ("core", "manager", "worker")
 MISSING: Final = "it does not exist"
 TERMINATING: Final = "Terminating"

@@ -1,7 +1,5 @@
 """Reads and writes the API keys of a cluster in its secret store."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Where a platform stores the record of `operations.lock`."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from typing import ClassVar, Final
 

@@ -1,7 +1,5 @@
 """The HTTP client for the nodes and the runtime manager."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os
@@ -120,7 +118,7 @@ class ManagementApi:
         """Turn the errors of reading an unexpected JSON document into an ApiError."""
         try:
             yield
-        except (AttributeError, LookupError, OverflowError, TypeError, ValueError):
+        except AttributeError, LookupError, OverflowError, TypeError, ValueError:
             raise ApiError(f"{self.url} responded with an unexpected {what}") from None
 
     def find(self, path: str) -> Any:
@@ -140,7 +138,7 @@ class ManagementApi:
         """
         try:
             return json.loads(self.send(method, path, None if body is None else json.dumps(body).encode()))
-        except (RecursionError, ValueError):
+        except RecursionError, ValueError:
             raise ApiError(f"{self.url}{path} responded without JSON", HTTPStatus.NOT_FOUND) from None
 
     def write(self, method: str, path: str, body: Any = None, seconds: float = WRITE_SECONDS) -> None:
@@ -209,7 +207,7 @@ class ManagementApi:
         """Build the message for an error response."""
         try:
             document = json.load(error)
-        except (HTTPException, OSError, ValueError):
+        except HTTPException, OSError, ValueError:
             document = None
         reason = self.dialect.error_reason(document)
         if location := error.headers.get("Location"):

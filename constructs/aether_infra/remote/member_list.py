@@ -1,7 +1,5 @@
 """Reads the members of a running cluster."""
 
-from __future__ import annotations
-
 from aether_infra.cluster.membership import Membership
 from aether_infra.remote.management_api import ManagementApi
 

@@ -1,7 +1,5 @@
 """The logs of a cluster's nodes."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterable
 from datetime import datetime, timedelta

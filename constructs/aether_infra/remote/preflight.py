@@ -3,14 +3,12 @@
 Quotas are compared with the needs of this cluster alone, so a result does not change once the cluster is running.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from itertools import compress
-from typing import Any, ClassVar, Final, Generic, TypeAlias, TypeVar
+from typing import Any, ClassVar, Final
 
 from attrs import frozen
 
@@ -20,12 +18,10 @@ from aether_infra.config.section import CloudSection
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import AccessError, Executable, ExecutableError
 
-Section = TypeVar("Section", bound=CloudSection)
-Hit = TypeVar("Hit")
 PARALLEL_READS: Final = 8
-ReadDataSources: TypeAlias = Callable[[Mapping[str, Any]], Mapping[str, list[Any]]]
+type ReadDataSources = Callable[[Mapping[str, Any]], Mapping[str, list[Any]]]
 """Reads Terraform data sources through a stack's provider. Arguments, and each instance's attributes, are by type."""
-Location: TypeAlias = dict[str, str]
+type Location = dict[str, str]
 """Where a cluster lives, such as `{"AWS account": "123456789012", "region": "us-west-2"}`. Unknown values are empty."""
 
 
@@ -119,7 +115,7 @@ class Resource:
         return f"{self.kind} {self.name}"
 
 
-def confirm(hits: Iterable[Hit], exists: Callable[[Hit], bool], not_found: str) -> list[Hit]:
+def confirm[Hit](hits: Iterable[Hit], exists: Callable[[Hit], bool], not_found: str) -> list[Hit]:
     """Keep the hits of a search that a direct read confirms, because a cloud can list a deleted resource for hours.
 
     Args:
@@ -176,7 +172,7 @@ class Switch:
     """Other arguments that a valid block needs. `a.b` is an argument of a nested block."""
 
 
-class Preflight(Generic[Section]):
+class Preflight[Section: CloudSection]:
     """The cloud-specific checks behind `init`, `doctor`, `deploy` and `destroy`."""
 
     credentials: ClassVar[Credentials]

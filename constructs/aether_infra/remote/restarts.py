@@ -1,7 +1,5 @@
 """Restarts nodes through their platform. `operations.rollout` decides when that is safe."""
 
-from __future__ import annotations
-
 import shlex
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Whether a load balancer that other services share sends the cluster its requests."""
 
-from __future__ import annotations
-
 from attrs import define, field
 
 

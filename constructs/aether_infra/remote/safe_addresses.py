@@ -1,7 +1,5 @@
 """Decides whether the CLI may send an API key to an address that it has found itself."""
 
-from __future__ import annotations
-
 import socket
 from ipaddress import ip_address
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """Deletes the parts of a cluster that are not in its Terraform state."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """The routes to a cluster's management API: a tunnel to a node, or the load balancer."""
 
-from __future__ import annotations
-
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator
@@ -103,7 +101,7 @@ def responds(port: int) -> bool:
         with closing(HTTPConnection(LOOPBACK, port, timeout=PROBE_SECONDS)) as connection:
             connection.request("GET", "/health/live")
             connection.getresponse().read(4096)
-    except (HTTPException, OSError):
+    except HTTPException, OSError:
         return False
     return True
 

@@ -1,7 +1,5 @@
 """Finds the changes during which fewer workers serve."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Reviews a configuration change offline, by comparing the synthesized stacks before and after it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

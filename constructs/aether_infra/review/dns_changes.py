@@ -1,7 +1,5 @@
 """Finds the changes to DNS records that can affect other certificates, or stop a name from resolving."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Mapping

@@ -1,20 +1,18 @@
 """Breaks the arguments of a resource into single values, for comparison."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import re
 from base64 import b64encode
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from attrs import field, frozen
 
 from aether_infra.output.template import unescape_literal
 
-Path: TypeAlias = tuple[str, ...]
+type Path = tuple[str, ...]
 
 ENCODED: Final = re.compile(r"(?s)\$\{(?:(jsonencode|base64encode|base64gzip)\((.*)\)|(\".*\"))}")
 """The expressions that `terraform/strings.py` writes. Their argument is JSON whose strings can contain references."""

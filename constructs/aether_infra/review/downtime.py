@@ -4,8 +4,6 @@ Deleting a resource without a replacement is a *removal*, which the configuratio
 replacement exists is a *handover*. If the deletion can happen first, there is downtime, reported as the kind `gap`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from enum import Enum, auto
@@ -120,7 +118,7 @@ def _overlap(old: ResourceChange, new: ResourceChange) -> bool:
         return False
     try:
         return IPv4Network(before[changed[0]]).overlaps(IPv4Network(after[changed[0]]))
-    except (KeyError, ValueError):  # The value is a security group, or is unknown until apply.
+    except KeyError, ValueError:  # The value is a security group, or is unknown until apply.
         return False
 
 

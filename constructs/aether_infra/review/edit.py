@@ -1,7 +1,5 @@
 """A changed value, as the report shows it."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any, Final

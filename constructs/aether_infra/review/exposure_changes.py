@@ -1,7 +1,5 @@
 """Says whom a plan admits: through resources such as firewall rules, and through `public_routes` and `cors_origins`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any, Final

@@ -1,15 +1,13 @@
 """The results of a change review."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from attrs import frozen
 
 from aether_infra.review.plan import ResourceChange
 
-Effect: TypeAlias = Literal[
+type Effect = Literal[
     "",
     "restart",
     "removal",

@@ -1,7 +1,5 @@
 """Applies a resource's `ignore_changes` as Terraform does."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Sequence

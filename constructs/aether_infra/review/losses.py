@@ -1,7 +1,5 @@
 """Finds the changes in a plan that lose data, an address, the network or deletion protection."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Mapping

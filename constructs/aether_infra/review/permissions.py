@@ -3,8 +3,6 @@
 Stacks normally revoke access only after the rollout. This covers the states in which they cannot.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

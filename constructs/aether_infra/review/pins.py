@@ -1,7 +1,5 @@
 """Predicts which pins reject a change. A pin records a value at the first apply: see `terraform/pinning.py`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from aether_infra.cluster.markers import ACCOUNT, HAS_SAFE_DEFAULTS, SAFE_DEFAULTS, STORED_PLAN_TIME

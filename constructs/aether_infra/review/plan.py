@@ -3,8 +3,6 @@
 Source: https://developer.hashicorp.com/terraform/internals/json-format (as of 2026-12).
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping
@@ -68,7 +66,7 @@ def _fill_unknown(value: Any, unknown: Any) -> Any:
     if isinstance(unknown, dict) and isinstance(value, dict):
         return {name: _fill_unknown(value.get(name), unknown.get(name)) for name in {**value, **unknown}}
     if isinstance(unknown, list) and isinstance(value, list) and len(unknown) == len(value):
-        return list(map(_fill_unknown, value, unknown))
+        return list(map(_fill_unknown, value, unknown, strict=True))
     return UNKNOWN if unknown is True else value
 
 
@@ -351,6 +349,6 @@ def read_plan(path: Path) -> Plan:
     """
     try:
         return parse_plan(path.read_bytes())  # Bytes, because PowerShell writes UTF-16.
-    except (ValueError, KeyError, TypeError, BaseValidationError):
+    except ValueError, KeyError, TypeError, BaseValidationError:
         problem = Problem("", "is not a Terraform plan in JSON", "create it with `terraform show -json PLAN`")
         raise ConfigError([problem], str(path)) from None

@@ -1,7 +1,5 @@
 """Collects the values that a plan changes, from its summaries and from its resources."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from attrs import evolve, frozen

@@ -1,7 +1,5 @@
 """Predicts a Terraform plan offline from a stack before and after a change."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping

@@ -3,8 +3,6 @@
 The data is in each cloud's `replacement.json`, which `tools/replacement_facts.py` generates.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator, Mapping
@@ -140,7 +138,7 @@ def _is_met(condition: str, old: Any, new: Any) -> bool:
         if pattern := condition.partition("toggles ")[2]:
             return bool(re.match(pattern, old)) != bool(re.match(pattern, new))
         return condition in CONDITIONS and CONDITIONS[condition](old, new)
-    except (TypeError, ValueError):  # A value is missing, or is an expression.
+    except TypeError, ValueError:  # A value is missing, or is an expression.
         return False
 
 

@@ -1,7 +1,5 @@
 """Finds which core nodes a plan stops or restarts, and whether the quorum survives."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from itertools import pairwise
 from shlex import quote

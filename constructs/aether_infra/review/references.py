@@ -1,10 +1,8 @@
 """Replaces the references in a stack's arguments with what is known about their values."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from attrs import frozen
 
@@ -39,7 +37,7 @@ class Reference:
     text: str
 
 
-LookUp: TypeAlias = Callable[[Reference], Any]
+type LookUp = Callable[[Reference], Any]
 
 
 def resolve(value: Any, look_up: LookUp) -> Any:

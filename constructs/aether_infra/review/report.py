@@ -1,7 +1,5 @@
 """Writes the report on a plan: the counts, what the operator changed, the affected resources, and the findings."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections import Counter

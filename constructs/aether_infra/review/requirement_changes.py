@@ -1,7 +1,5 @@
 """Compares what a stack needs from existing roles and security groups before and after a change."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final

@@ -3,8 +3,6 @@
 Later versions record them with `assign_role` in `terraform/roles.py`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from typing import Final

@@ -1,7 +1,5 @@
 """A synthesized stack. Source: https://developer.hashicorp.com/terraform/language/syntax/json (as of 2026-12)."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from functools import cached_property

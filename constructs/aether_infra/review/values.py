@@ -1,7 +1,5 @@
 """Describes how the arguments of one resource change, without revealing secrets."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping

@@ -1,6 +1,6 @@
 """Builds the cdktf app from configurations, and synthesizes fleets in parallel."""
 
-from __future__ import annotations
+from __future__ import annotations  # `inspect.signature` would evaluate names that only type checkers import.
 
 import json
 import os
@@ -13,7 +13,7 @@ import tempfile
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from aether_infra.clouds import CLOUDS
 from aether_infra.cluster.markers import NEXT_STEPS_OUTPUT
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from aether_infra.terraform.stack import ClusterStack
 
-Part: TypeAlias = Sequence[tuple[Path, AetherConfig]]
+type Part = Sequence[tuple[Path, AetherConfig]]
 """The clusters that one process synthesizes, each with its output directory."""
 
 MIN_CLUSTERS: Final = 4

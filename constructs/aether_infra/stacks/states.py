@@ -1,7 +1,5 @@
 """Connects a newly synthesized stack to the state that its directory has used so far."""
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from copy import deepcopy

@@ -1,7 +1,5 @@
 """Reads the output `runtime` in states of 0.11.0 to 0.14.0, which have the scaling policy under another key."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

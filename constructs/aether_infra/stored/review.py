@@ -1,7 +1,5 @@
 """Reads the stacks and summaries of versions up to 0.14.0, with which the change review compares the current ones."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any, Final

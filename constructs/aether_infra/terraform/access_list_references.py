@@ -1,7 +1,5 @@
 """Lets `public_routes` and `cors_origins` contain references, such as the domain of a CDN in the same stack."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

@@ -1,16 +1,14 @@
 """IPv4 addresses and CIDR ranges, which may be unknown until apply."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import IPv4Network
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from cdktf import Fn, Token
 
 from aether_infra.cluster.networks import is_private
 
-Port: TypeAlias = Literal["application", "management"]
+type Port = Literal["application", "management"]
 """The purpose of a load balancer port: the applications or the management API."""
 
 

@@ -1,7 +1,5 @@
 """Reports the warnings of `validate` as CDKTF annotations, in the terms of a construct's arguments."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Validates construct arguments, and handles those that are unknown until apply."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Names the construct argument that is equivalent to a key of `aether.toml`."""
 
-from __future__ import annotations
-
 from typing import Final
 
 ARGUMENTS: Final = {

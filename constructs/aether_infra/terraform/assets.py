@@ -1,7 +1,5 @@
 """Files that a stack writes beside its JSON."""
 
-from __future__ import annotations
-
 import atexit
 from pathlib import Path
 from shutil import rmtree

@@ -1,7 +1,5 @@
 """The state backend of a stack (`[cloud.state]`), and the data source by which other stacks read it."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Mapping
 from typing import Any

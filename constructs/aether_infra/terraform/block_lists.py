@@ -4,8 +4,6 @@ Terraform JSON accepts one such block as an object, or several as a list. cdktf 
 drops an object that it merges with a list. Without its `removed` block, Terraform destroys what a team wants to keep.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from types import SimpleNamespace
 from typing import Any, Final

@@ -4,8 +4,6 @@ cdktf runs `terraform version` for each of its own `DataResource`s and for `move
 missing. Clusters must synthesize without Terraform.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

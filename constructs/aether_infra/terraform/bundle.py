@@ -1,7 +1,5 @@
 """The bundle as a file of a stack, from which a resource uploads it."""
 
-from __future__ import annotations
-
 from cdktf import Fn, TerraformStack
 from constructs import Construct
 

@@ -1,7 +1,5 @@
 """The base class of the clusters on every cloud."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Keeps a construct's data sources working while the team's own resources change."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator
 from typing import Any, Final

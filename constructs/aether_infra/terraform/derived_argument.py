@@ -1,7 +1,5 @@
 """An argument that a construct computes again after later calls, unless the team has assigned its own value."""
 
-from __future__ import annotations
-
 from cdktf import TerraformResource
 
 

@@ -4,8 +4,6 @@ A destroy ignores preconditions and postconditions. What it does respect is `pre
 address, and the provisioners of the resources that it deletes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, Final
 

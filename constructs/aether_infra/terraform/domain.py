@@ -1,7 +1,5 @@
 """The base class of the `Domain` constructs that create an A record."""
 
-from __future__ import annotations
-
 from cdktf import TerraformStack
 from constructs import Construct
 

@@ -1,7 +1,5 @@
 """Makes Terraform reject a public range for a port without TLS, if the range is unknown until apply."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from cdktf import Precondition

@@ -4,8 +4,6 @@ The problems become warnings, because an override may correct them, and an app t
 destroyed either. What would leak a key is an error: see `config/safeguards.py`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final

@@ -3,8 +3,6 @@
 What must run before a resource changes cannot refer to that resource. It can refer to this copy of its arguments.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from hashlib import sha256

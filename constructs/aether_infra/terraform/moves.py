@@ -3,8 +3,6 @@
 cdktf derives every address from the construct's path. So do some of our default names, which must not change either.
 """
 
-from __future__ import annotations
-
 import re
 from itertools import pairwise
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Dependencies that only improve the order of a deployment, and so are left out where they would make a cycle."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence

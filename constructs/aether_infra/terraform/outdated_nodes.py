@@ -4,8 +4,6 @@ Terraform cannot replace such VMs one at a time, so it ignores their user data a
 that is done, every plan warns, and every apply ends with an error unless it has replaced a core node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from hashlib import sha256
 

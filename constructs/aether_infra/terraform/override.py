@@ -1,7 +1,5 @@
 """The Terraform variable with which a user accepts a loss of quorum or data for one apply."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from cdktf import TerraformElement, TerraformStack

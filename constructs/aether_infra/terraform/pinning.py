@@ -1,7 +1,5 @@
 """Pins values that cannot change on a running cluster, so that Terraform rejects the change at plan time."""
 
-from __future__ import annotations
-
 from cdktf import Postcondition, TerraformResourceLifecycle, Token
 from constructs import Construct
 

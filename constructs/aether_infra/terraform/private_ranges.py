@@ -1,7 +1,5 @@
 """Terraform's check that a list has only private ranges. `export` uses it too, so it must not import cdktf."""
 
-from __future__ import annotations
-
 import json
 
 from aether_infra.cluster.networks import NOBODY, PRIVATE_NETWORKS

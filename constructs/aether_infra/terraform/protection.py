@@ -9,8 +9,6 @@ configuration, and it blocks the replacement of a resource whose creation failed
 Only an imported resource gets it too, because the plan that imports it has no instance in the state to protect yet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import pairwise
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Compares where two provider configurations create resources, as far as synthesis can tell."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from typing import Any, Final

@@ -6,8 +6,6 @@ only after updating everything that depended on it. One `terraform_data` therefo
 is updated whenever the set changes.
 """
 
-from __future__ import annotations
-
 from hashlib import sha256
 from typing import Any, Final
 

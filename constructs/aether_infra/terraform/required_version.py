@@ -1,7 +1,5 @@
 """The oldest version of Terraform or OpenTofu that can apply a stack."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from cdktf import TerraformElement, TerraformStack

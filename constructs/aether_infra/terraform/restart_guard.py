@@ -5,8 +5,6 @@ replaced whenever the plan changes an argument that restarts a core node, and re
 postcondition rejects the current plan's time, unless that is also the time of the cluster's first apply.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ The roles are the value of one output. A plan has an output's old value too, so 
 resource that is being deleted. A tag would not do: many resources have none, and adding one would update them.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from cdktf import TerraformElement, TerraformStack

@@ -1,7 +1,5 @@
 """Construct ids for resources that methods such as `grant` and `allow_to` add."""
 
-from __future__ import annotations
-
 import hashlib
 from itertools import count
 

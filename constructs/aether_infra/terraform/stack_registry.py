@@ -1,9 +1,6 @@
 """What the constructs of one stack share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
-from typing import TypeVar
 
 from attrs import Factory, frozen
 from cdktf import TerraformDataSource, TerraformElement, TerraformResource, TerraformStack
@@ -11,8 +8,6 @@ from constructs import Construct, IConstruct
 
 from aether_infra.terraform.builtin import read_block
 from aether_infra.terraform.tree import add_validation, once_per_construct, stack_of
-
-Block = TypeVar("Block", bound=TerraformResource | TerraformDataSource)
 
 
 @frozen
@@ -37,7 +32,9 @@ def _registry_of(_: TerraformStack) -> StackRegistry:
     return StackRegistry()
 
 
-def add_shared(stack: TerraformStack, name: str, create: Callable[[TerraformStack, str], Block]) -> Block:
+def add_shared[Block: TerraformResource | TerraformDataSource](
+    stack: TerraformStack, name: str, create: Callable[[TerraformStack, str], Block]
+) -> Block:
     """Add a block at the top of a stack. It gets the Terraform name `name`, but leaves that construct id to the team.
 
     If the team already has a block with that address, the name starts with `aether-` instead.
@@ -51,7 +48,9 @@ def add_shared(stack: TerraformStack, name: str, create: Callable[[TerraformStac
     return block
 
 
-def _find_twin(block: Block, name: str) -> TerraformElement | None:
+def _find_twin[Block: TerraformResource | TerraformDataSource](
+    block: Block, name: str
+) -> TerraformElement | None:
     """The team's own block of the same type with the id `name`."""
     found = stack_of(block).node.try_find_child(name)
     is_twin = getattr(found, "terraform_resource_type", None) == block.terraform_resource_type
@@ -59,7 +58,7 @@ def _find_twin(block: Block, name: str) -> TerraformElement | None:
     return found if isinstance(found, TerraformElement) and is_twin and is_same_kind else None
 
 
-def _find_conflicts(block: Block, name: str) -> Iterator[str]:
+def _find_conflicts[Block: TerraformResource | TerraformDataSource](block: Block, name: str) -> Iterator[str]:
     """Two blocks with one address are merged, which is harmless only if they have the same arguments."""
     twin = _find_twin(block, name)
     if twin and twin.friendly_unique_id == name and read_block(twin) != read_block(block):

@@ -4,8 +4,6 @@ Startup scripts, node settings and values from `aether.toml` contain these seque
 that Terraform evaluates to exactly the original string. cdktf tokens, such as `bucket.arn`, are still interpolated.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Mapping

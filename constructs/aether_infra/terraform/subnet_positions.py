@@ -1,7 +1,5 @@
 """Assigns static IP addresses to several clusters in one subnet."""
 
-from __future__ import annotations
-
 from constructs import Construct, IConstruct
 
 from aether_infra.terraform.pinning import pin_value

@@ -3,8 +3,6 @@
 The summary is an output, so adding or changing it touches no resource, and a plan has its old and its new value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cdktf import TerraformOutput, TerraformStack

@@ -1,7 +1,5 @@
 """Merges tags on the clouds whose providers have no default tags."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from aether_infra.cluster.tokens import is_unknown

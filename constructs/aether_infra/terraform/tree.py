@@ -3,21 +3,17 @@
 Reading an attribute of a construct is a round trip to Node.js. A construct never moves, so these results never change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import wraps
-from typing import TypeVar
 
 import jsii
 from cdktf import TerraformDataSource, TerraformProvider, TerraformResource, TerraformStack
 from constructs import IConstruct, IValidation
 
-ConstructT = TypeVar("ConstructT", bound=IConstruct)
-Result = TypeVar("Result")
 
-
-def once_per_construct(function: Callable[[ConstructT], Result]) -> Callable[[ConstructT], Result]:
+def once_per_construct[ConstructT: IConstruct, Result](
+    function: Callable[[ConstructT], Result],
+) -> Callable[[ConstructT], Result]:
     """Cache a function's result in the construct that it is called with, so that both have the same lifetime."""
     key = f"_{function.__module__}.{function.__name__}"
 

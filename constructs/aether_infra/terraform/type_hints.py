@@ -1,29 +1,28 @@
 """Matches values against type hints, and explains a mismatch."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Collection, Iterable, Mapping
-from types import NoneType, UnionType
-from typing import Any, Final, Literal, Union, get_args, get_origin
+from types import NoneType
+from typing import Any, Final, Literal, get_args, get_origin
 
 from constructs import Construct
 
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.problems import join_words
+from aether_infra.config.type_options import list_options
 
 SCALARS: Final = {bool: "True or False", int: "an integer", float: "a number", str: "a string"}
 
 
 def matches(value: Any, hint: Any) -> bool:
     """Whether a value has the type of a hint. A hint that cannot be checked accepts everything."""
-    return any(_matches_option(value, option) for option in _options(hint))
+    return any(_matches_option(value, option) for option in list_options(hint))
 
 
 def describe(hint: Any) -> str:
     """A hint in words, such as `a string or a list of strings`."""
     words: list[str] = []
-    for option in _options(hint):
+    for option in list_options(hint):
         if get_origin(option) is Literal:
             words += map(repr, get_args(option))
         elif option is not NoneType:
@@ -33,7 +32,7 @@ def describe(hint: Any) -> str:
 
 def advise(value: Any, hint: Any) -> str:
     """How to correct a value that does not match a hint; empty if there is no advice."""
-    expected = _options(hint)[0]
+    expected = list_options(hint)[0]
     if hasattr(value, "resolve") and hasattr(value, "creation_stack"):
         if expected is bool:
             return "It decides which resources exist, so it must be known at synthesis"
@@ -45,20 +44,16 @@ def advise(value: Any, hint: Any) -> str:
     if isinstance(value, str) and expected in {bool, int}:
         return "Remove the quotes"
     # A class that wraps existing infrastructure, such as `ExistingNetwork`, says how to use it.
-    return next((each._USAGE for each in _options(hint) if hasattr(each, "_USAGE")), "")  # noqa: SLF001
+    return next((each._USAGE for each in list_options(hint) if hasattr(each, "_USAGE")), "")  # noqa: SLF001
 
 
 def find_wrong_entries(value: Any, hint: Any) -> dict[Any, Any]:
     """The entries of a dict that do not match a hint for a dict; empty for any other value or hint."""
-    expected = _options(hint)[0]
+    expected = list_options(hint)[0]
     if not isinstance(value, Mapping) or get_origin(expected) not in {Mapping, dict}:
         return {}
     item_hint = get_args(expected)[1]
     return {key: each for key, each in value.items() if each is not None and not matches(each, item_hint)}
-
-
-def _options(hint: Any) -> tuple[Any, ...]:
-    return get_args(hint) if get_origin(hint) in {Union, UnionType} else (hint,)
 
 
 def _matches_option(value: Any, hint: Any) -> bool:

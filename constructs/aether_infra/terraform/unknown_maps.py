@@ -5,11 +5,9 @@ cdktf represents such a map as a dict with one placeholder key. The dict can als
 entries. The rest becomes `for` expressions, in which `k` is the key and `v` the value.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from attrs import frozen
 from cdktf import Token
@@ -17,8 +15,6 @@ from cdktf import Token
 from aether_infra.cluster.tokens import MAP_TOKEN
 from aether_infra.output.template import quote, split_template
 from aether_infra.terraform.strings import to_expression, to_token
-
-Value = TypeVar("Value")
 
 
 @frozen
@@ -45,7 +41,7 @@ class UnknownMap:
         return dict(Token.as_string_map(Token.as_any(to_token(self.expression))))
 
 
-def split_map(values: Mapping[str, Value] | None) -> tuple[dict[str, Value], UnknownMap | None]:
+def split_map[Value](values: Mapping[str, Value] | None) -> tuple[dict[str, Value], UnknownMap | None]:
     """Split a map into its ordinary entries and its unknown entries, if it has any."""
     known = {key: value for key, value in (values or {}).items() if not MAP_TOKEN.fullmatch(key)}
     placeholders = {key: "" for key in values or () if key not in known}

@@ -1,7 +1,5 @@
 """The user data of a VM: values that are unknown until apply, and its size limit."""
 
-from __future__ import annotations
-
 import gzip
 from typing import Any, Final
 

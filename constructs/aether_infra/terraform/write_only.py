@@ -1,7 +1,5 @@
 """Write-only arguments, which Terraform stores in neither the state nor the plan."""
 
-from __future__ import annotations
-
 from cdktf import TerraformLocal
 from constructs import Construct
 

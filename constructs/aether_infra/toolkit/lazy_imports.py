@@ -1,7 +1,5 @@
 """Imports public names on first use, so that the configuration and the runtime manager load without cdktf."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Callable, Mapping
 from importlib import import_module

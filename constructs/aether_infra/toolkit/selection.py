@@ -4,8 +4,6 @@ This package always imports `cdktf` and `cdktf_cdktf_provider_…`. In a program
 makes those names aliases of `cdktn` and `cdktn_provider_…`.
 """
 
-from __future__ import annotations
-
 import sys
 import warnings
 from collections.abc import Sequence

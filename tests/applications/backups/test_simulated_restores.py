@@ -1,7 +1,5 @@
 """Restores, and files that return during a deployment, in the simulation of deployments."""
 
-from __future__ import annotations
-
 import io
 import random
 import zipfile

@@ -1,7 +1,5 @@
 """The parser of class files, with classes that javac has compiled."""
 
-from __future__ import annotations
-
 import struct
 from contextlib import suppress
 from pathlib import Path

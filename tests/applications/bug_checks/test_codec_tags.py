@@ -1,7 +1,5 @@
 """Finding the types of a slice whose tags collide. `tests/integration/node/` compares that with a real node."""
 
-from __future__ import annotations
-
 import struct
 import zipfile
 

@@ -1,7 +1,5 @@
 """Subscribers start before their publishers, and the nodes know all slices of a version before it starts."""
 
-from __future__ import annotations
-
 import io
 import zipfile
 from collections.abc import Sequence

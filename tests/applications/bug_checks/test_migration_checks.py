@@ -1,7 +1,5 @@
 """Which scripts Aether would get wrong. `tests/integration/node/test_migrations.py` confirms that with a real node."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -2,8 +2,6 @@
 
 # ruff: noqa: S311 - seeded test data
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest
@@ -63,7 +61,7 @@ def test_a_script_that_fits_one_transaction_passes(text):
 def test_each_problem_is_named_with_its_line(content, expected):
     found = describe(content)
     assert len(found) == len(expected), found
-    assert all(map(str.startswith, found, (f"V1:{each}" for each in expected))), found
+    assert all(map(str.startswith, found, (f"V1:{each}" for each in expected), strict=True)), found
 
 
 @pytest.mark.parametrize("seed", range(5))

@@ -1,7 +1,5 @@
 """A repacked JAR has the same files, and shares its chunks with other builds."""
 
-from __future__ import annotations
-
 import io
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Prepares the emulator's account with the resources that an example expects to exist."""
 
-from __future__ import annotations
-
 import json
 import re
 

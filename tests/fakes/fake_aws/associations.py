@@ -3,8 +3,6 @@
 Sources are paths under https://docs.aws.amazon.com/systems-manager/latest (as of 2026-12).
 """
 
-from __future__ import annotations
-
 import time
 from datetime import UTC, datetime
 from typing import Any

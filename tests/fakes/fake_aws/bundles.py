@@ -3,8 +3,6 @@
 Source: https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObject.html (as of 2027-01).
 """
 
-from __future__ import annotations
-
 import json
 from hashlib import sha256
 from typing import Any

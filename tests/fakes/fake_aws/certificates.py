@@ -3,8 +3,6 @@
 Each cites its source, a path under https://docs.aws.amazon.com (as of 2026-12).
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from hashlib import sha256

@@ -3,8 +3,6 @@
 Source: https://docs.aws.amazon.com/AmazonRDS/latest/APIReference/API_CreateDBInstance.html (as of 2027-01).
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 from uuid import uuid4

@@ -4,8 +4,6 @@ The error codes are those of https://docs.aws.amazon.com/IAM/latest/UserGuide/tr
 https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html (as of 2027-01).
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The parts of EKS that moto lacks: add-ons, access entries and Pod Identity associations."""
 
-from __future__ import annotations
-
 import json
 import re
 import time
@@ -15,7 +13,7 @@ from moto.ec2.models import ec2_backends
 from moto.eks import urls
 from moto.eks.responses import EKSResponse
 
-Response = tuple[int, dict[str, str], str]
+type Response = tuple[int, dict[str, str], str]
 KINDS = {
     "access-entries": ("accessEntry", "principalArn"),
     "access-policies": ("associatedAccessPolicy", "policyArn"),

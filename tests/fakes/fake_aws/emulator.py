@@ -4,8 +4,6 @@ moto drops some arguments and lacks some operations. The patches here store and 
 second plan is empty. Each patch's docstring describes moto's behavior without it.
 """
 
-from __future__ import annotations
-
 import gc
 import inspect
 import json

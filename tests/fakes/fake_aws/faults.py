@@ -1,7 +1,5 @@
 """Makes core nodes fail: `/_faults` returns the `NodeFaults` and the nodes, and POST changes the faults."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Collection
 from typing import Any

@@ -3,8 +3,6 @@
 Sources are paths under https://docs.aws.amazon.com/systems-manager/latest (as of 2026-12).
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

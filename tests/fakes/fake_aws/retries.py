@@ -5,8 +5,6 @@ handles that with idempotency tokens, and with errors that the provider ignores.
 or fail to delete the first one with an error that the provider does not expect.
 """
 
-from __future__ import annotations
-
 import sys
 from threading import Lock
 from typing import Any

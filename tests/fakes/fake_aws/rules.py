@@ -5,8 +5,6 @@ rules below add constraints that the models lack, mostly on the order of creatio
 https://docs.aws.amazon.com (as of 2026-11).
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys
@@ -195,7 +193,7 @@ def install(*, log_calls: bool = False) -> None:
 
 # Rules
 
-Rule = Callable[[dict[str, Any], str, str], None]
+type Rule = Callable[[dict[str, Any], str, str], None]
 RULES: dict[str, list[Rule]] = {}
 
 

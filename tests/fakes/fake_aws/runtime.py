@@ -3,8 +3,6 @@
 Sources are paths under https://docs.aws.amazon.com (as of 2026-11).
 """
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -4,8 +4,6 @@ Sources (as of 2027-01): https://docs.aws.amazon.com/IAM/latest/APIReference/API
 https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_evaluation-logic.html.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from fnmatch import fnmatchcase

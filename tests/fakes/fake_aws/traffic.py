@@ -1,7 +1,5 @@
 """Detects outages while Terraform runs, and logs a line `outages: […]` whenever they change."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Iterator

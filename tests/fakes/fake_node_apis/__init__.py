@@ -1,7 +1,5 @@
 """Fakes of the cloud APIs that the manager's node providers call, one module per cloud."""
 
-from __future__ import annotations
-
 from contextlib import AbstractContextManager
 from importlib import import_module
 from typing import TYPE_CHECKING

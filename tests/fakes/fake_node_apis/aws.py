@@ -1,7 +1,5 @@
 """Fake EC2 and Fargate, based on moto."""
 
-from __future__ import annotations
-
 import atexit
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Fake Azure Resource Manager with virtual machines, network interfaces and DNS records."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

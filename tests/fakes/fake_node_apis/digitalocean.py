@@ -1,7 +1,5 @@
 """Fake DigitalOcean API with Droplets, tags and domain records."""
 
-from __future__ import annotations
-
 import gzip
 import re
 from base64 import b64encode

@@ -1,7 +1,5 @@
 """Fake Compute Engine and Cloud DNS."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

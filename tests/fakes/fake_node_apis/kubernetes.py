@@ -1,7 +1,5 @@
 """Fake Kubernetes API with the pods of one cluster."""
 
-from __future__ import annotations
-
 import re
 import tempfile
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Fake Oracle Cloud API with compute instances, load balancer backends and DNS records."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

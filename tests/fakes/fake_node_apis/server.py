@@ -1,7 +1,5 @@
 """An HTTP server for fakes of cloud APIs, with failure injection."""
 
-from __future__ import annotations
-
 import json
 import random
 import re

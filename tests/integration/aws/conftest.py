@@ -1,7 +1,5 @@
 """Selects the Terraform CLI and the AWS provider that a test runs."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Callable, Iterator

@@ -3,8 +3,6 @@
 The emulator runs no nodes, so the step `app deploy` is left out.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

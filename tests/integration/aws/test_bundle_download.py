@@ -1,7 +1,5 @@
 """The command of a Fargate task downloads its bundle, under dash. Each test has its own network namespace."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

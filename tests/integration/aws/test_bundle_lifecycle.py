@@ -1,7 +1,5 @@
 """A node that can still start can still get its bundle from S3, with the real provider."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator

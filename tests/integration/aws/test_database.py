@@ -3,8 +3,6 @@
 The provider waits more than a minute for each change of an RDS instance, so these scenarios are weekly.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

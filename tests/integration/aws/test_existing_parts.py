@@ -1,7 +1,5 @@
 """A deployer who may not change roles or security groups runs a cluster with those that administrators have made."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

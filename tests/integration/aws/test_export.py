@@ -1,7 +1,5 @@
 """An export for Fargate is applied, updated and destroyed on the emulator, as its README says."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

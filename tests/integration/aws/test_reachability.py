@@ -1,7 +1,5 @@
 """The real provider and the AWS CLI on the emulator: egress, and prefix lists."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path

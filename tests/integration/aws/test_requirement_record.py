@@ -1,7 +1,5 @@
 """Terraform evaluates the record of requirements, and the ARNs of a repeated resource. Neither needs a provider."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Another team's load balancer has a catch-all rule and lacks a zone. Both are reported, and both remedies work."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path

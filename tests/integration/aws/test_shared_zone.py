@@ -3,8 +3,6 @@
 Terraform applies only the part of each stack that its host names need, which includes the load balancer.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

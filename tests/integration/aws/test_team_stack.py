@@ -1,7 +1,5 @@
 """A team's stack is applied, retagged, moved and destroyed with plain Terraform, and no node is replaced."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

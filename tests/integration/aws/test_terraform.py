@@ -1,7 +1,5 @@
 """Applies the AWS stacks to the emulator with real Terraform and the real provider."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

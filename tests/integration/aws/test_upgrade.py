@@ -3,8 +3,6 @@
 `tests/aws/test_released_state.py` describes the state of version 0.1.0.
 """
 
-from __future__ import annotations
-
 import json
 import lzma
 import os

@@ -4,8 +4,6 @@ The tests mostly wait. Whatever the API responds, the provider polls a new vault
 about 100 s.
 """
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import json
@@ -27,7 +25,7 @@ from real_terraform import terraform
 from aether_infra.bundle.archive import pack_bundle
 from configs import ROOT, configs_of, weekly_except
 
-Synthesize = Callable[[str], dict[str, Any]]
+type Synthesize = Callable[[str], dict[str, Any]]
 VM = re.sub("management_cidrs = .*\n", "", (ROOT / "apps/examples/azure-vm.toml").read_text("utf-8"))
 VM += "max_nodes = 8\n"
 GROUP = "/subscriptions/3f2504e0-4f89-41d3-9a0c-0305e82c3301/resourceGroups/shared/providers"

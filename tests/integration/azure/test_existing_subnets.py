@@ -1,7 +1,5 @@
 """Real Terraform with the real provider deploys AKS to an existing subnet of the fake."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any
@@ -13,7 +11,7 @@ from azure_subnets import CONFIG, NETWORK, SUBNET, read_subnet
 from cloud_proxy import Deployment
 from real_terraform import terraform
 
-Synthesize = Callable[[str], dict[str, Any]]
+type Synthesize = Callable[[str], dict[str, Any]]
 pytestmark = [pytest.mark.timeout(1200), pytest.mark.weekly]
 
 

@@ -1,7 +1,5 @@
 """Real Terraform enforces the guards of the Azure stacks. These tests need no provider."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess
@@ -9,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-Synthesize = Callable[[str], dict[str, Any]]
+type Synthesize = Callable[[str], dict[str, Any]]
 VM = """\
 cloud.image = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
 [cloud.azure]

@@ -1,7 +1,5 @@
 """checkov scans the production examples, and fails exactly the checks that `policies/checkov.yaml` skips."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

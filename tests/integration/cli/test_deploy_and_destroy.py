@@ -1,7 +1,5 @@
 """`init`, `deploy` and `destroy` from an installed wheel, with real Terraform and real providers."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

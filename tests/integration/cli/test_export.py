@@ -1,7 +1,5 @@
 """`aether-infra export`: a plain Terraform module."""
 
-from __future__ import annotations
-
 import errno
 import io
 import json

@@ -1,7 +1,5 @@
 """The scripts of an export follow the applied protection. Terraform is real, and its resources are built in."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

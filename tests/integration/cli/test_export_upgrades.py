@@ -1,7 +1,5 @@
 """A module that an earlier release exported keeps its values, and those of a team's own files. Terraform is real."""
 
-from __future__ import annotations
-
 import json
 import re
 import sys

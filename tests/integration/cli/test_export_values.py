@@ -1,7 +1,5 @@
 """No edit of `aether.tfvars` is silently ignored. Terraform is real, and the module only has an output."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

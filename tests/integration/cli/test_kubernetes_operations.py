@@ -1,7 +1,5 @@
 """Day-two commands with the real kubectl, Kubernetes API server and Terraform provider."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The plan review and the offline prediction, checked with real Terraform and its built-in resources."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil
@@ -30,7 +28,7 @@ from aether_infra.review.report import describe_review
 from aether_infra.terraform.builtin import DataResource
 from aether_infra.terraform.cluster_construct import ClusterConstruct
 
-Resources = dict[str, dict[str, Any]]
+type Resources = dict[str, dict[str, Any]]
 GUARD = {
     "for_each": {"terraform_data.disk": "${terraform_data.disk.id}"},
     "triggers_replace": {"id": "${each.value}"},

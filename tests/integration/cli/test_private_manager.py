@@ -1,7 +1,5 @@
 """`node` and `restart` reach a real manager process through a tunnel."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -7,8 +7,6 @@ Both listen only in the network namespace of `local_cluster.py`, which has no ro
 - https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html
 """
 
-from __future__ import annotations
-
 import json
 import re
 import threading

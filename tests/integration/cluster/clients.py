@@ -1,7 +1,5 @@
 """Clients of a local cluster's application, behind a load balancer with our default health checks."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 import time

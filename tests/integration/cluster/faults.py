@@ -9,8 +9,6 @@ for example because a killed process has been replaced:
 No fault outlives the namespaces of the cluster, even if its script is killed.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal
@@ -24,8 +22,8 @@ from typing import Literal
 
 from local_cluster import Container, Node, containers
 
-IsOver = Callable[[], bool]
-Fault = Callable[[Sequence[Node]], AbstractContextManager[IsOver]]
+type IsOver = Callable[[], bool]
+type Fault = Callable[[Sequence[Node]], AbstractContextManager[IsOver]]
 
 PARTS = ("main", "health-server", "watcher", "keeper", "reporter", "relay")
 """The supervisor's processes."""

@@ -1,7 +1,5 @@
 """Further steps for `standalone_cluster.py`: large JARs on real nodes, also during an upgrade."""
 
-from __future__ import annotations
-
 import json
 import sys
 import time

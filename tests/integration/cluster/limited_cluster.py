@@ -1,7 +1,5 @@
 """Further steps for a cluster with `max_concurrent_requests`."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -10,8 +10,6 @@ A step passes once the cluster is healthy: all core nodes are ready, agree on th
 serve the application.
 """
 
-from __future__ import annotations
-
 import argparse
 import glob
 import http.client
@@ -270,7 +268,7 @@ class Node(threading.Thread):
             for process in containers.processes(container.process.pid):
                 try:
                     arguments = Path(f"/proc/{process}/cmdline").read_bytes().split(b"\0")
-                except (FileNotFoundError, ProcessLookupError):
+                except FileNotFoundError, ProcessLookupError:
                     continue
                 if b"/app/aether-node.jar" in arguments:
                     return process
@@ -309,7 +307,7 @@ class Node(threading.Thread):
                 return response.status, json.loads(content) if content else None
         except urllib.error.HTTPError as error:
             return error.code, None
-        except (OSError, ValueError, http.client.HTTPException):
+        except OSError, ValueError, http.client.HTTPException:
             return 0, None
 
     def record_responses(self, state: str) -> str:

@@ -1,7 +1,5 @@
 """Builds of the demo application that show which code has handled a request."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Further steps for `local_cluster.py`, which depend on the consensus of real nodes. They use the real CLI."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -5,8 +5,6 @@
 Without `--jar`, the nodes are the strict fake in `tests/fakes`. Applications are deployed with our own CLI.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import signal

@@ -1,7 +1,5 @@
 """Extract each core node's containers from a synthesized stack, in the format of ECS task definitions."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Further steps for `local_cluster.py`, in a cluster with standalone workers. The nodes can be real or fake."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

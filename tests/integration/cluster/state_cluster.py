@@ -1,7 +1,5 @@
 """Further steps for `real_cluster.py`, in which nodes lose the cluster's state, or could."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import time

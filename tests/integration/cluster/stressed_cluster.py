@@ -1,7 +1,5 @@
 """Further steps for `local_cluster.py`: each injects a fault, and checks what clients and operators see."""
 
-from __future__ import annotations
-
 import signal
 import time
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Processes of the strict fake follow upstream's rules for formation and node identity."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

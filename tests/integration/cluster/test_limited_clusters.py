@@ -3,8 +3,6 @@
 The rolling updates use real nodes if `AETHER_NODE_JAR` is set.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

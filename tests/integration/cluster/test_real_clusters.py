@@ -4,8 +4,6 @@ The outcomes depend on the order of messages, so each test repeats its step, wit
 `tests/cluster/test_supervised_cluster.py` covers the same decisions without real nodes. A partition needs `iptables`.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

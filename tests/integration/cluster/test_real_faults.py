@@ -3,8 +3,6 @@
 It needs the benchmark's tools: see `benchmarks/README.md`.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

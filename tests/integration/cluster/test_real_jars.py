@@ -3,8 +3,6 @@
 `tests/cli/test_app_large_jars.py` covers the CLI's decisions without real nodes.
 """
 
-from __future__ import annotations
-
 import pytest
 from cluster_scenarios import MARKS, NEEDS_REAL_NODES, run_steps, write_stack
 from released_stack import NEEDS_RELEASE, write_released_stack

@@ -1,7 +1,5 @@
 """Real nodes keep the cluster's state, and the remedies of `status` repair those that have lost it."""
 
-from __future__ import annotations
-
 import pytest
 from cluster_scenarios import MARKS, NEEDS_REAL_NODES, run_steps, write_stack
 

@@ -3,8 +3,6 @@
 Each test runs the real command of a node, with the fake `java`. The core node is a quorum alone, so it would serve.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

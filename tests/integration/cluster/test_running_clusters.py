@@ -3,8 +3,6 @@
 AETHER_NODE_JAR=aether-node.jar pytest -m real -k test_running_clusters
 """
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 `CONTRIBUTING.md` shows how to run these tests with a real JAR. `AETHER_SLOT_ROUNDS` repeats the scenario.
 """
 
-from __future__ import annotations
-
 import os
 from functools import partial
 

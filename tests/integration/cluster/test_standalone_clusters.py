@@ -1,7 +1,5 @@
 """Standalone workers with their whole supervisor. The nodes are fakes, unless `AETHER_NODE_JAR` names a real one."""
 
-from __future__ import annotations
-
 import pytest
 from cluster_scenarios import MARKS, NEEDS_REAL_NODES, run_steps, write_stack
 from steps import Step, Stress

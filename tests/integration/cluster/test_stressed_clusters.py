@@ -1,7 +1,5 @@
 """The faults of `benchmarks/availability.py`, with fake nodes: we make none worse, and `status` names each."""
 
-from __future__ import annotations
-
 import shutil
 from functools import partial
 from pathlib import Path

@@ -3,8 +3,6 @@
 The platform updates the core nodes first, so the old workers run beside the new supervisor for a while.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

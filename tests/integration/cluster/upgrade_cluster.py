@@ -1,7 +1,5 @@
 """Further steps for `standalone_cluster.py`: the upgrade of a cluster of 0.14.0."""
 
-from __future__ import annotations
-
 import itertools
 import shutil
 import sys

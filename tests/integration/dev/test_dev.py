@@ -1,7 +1,5 @@
 """`aether-infra dev` with a real node."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os
@@ -118,7 +116,7 @@ class Dev:
 def is_running(pid):
     try:
         return "zombie" not in Path(f"/proc/{pid}/status").read_text("utf-8")
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
 
 
@@ -391,7 +389,7 @@ def test_an_explicit_database_is_migrated_and_used(prefix, start, tmp_path):
     """With JDBC, it needs Maven to get the driver from wherever this machine gets its packages."""
     if prefix:
         artifact = f"org.postgresql:postgresql:{DRIVER_URL.split('/')[-2]}"
-        copy = ["org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy", f"-Dartifact={artifact}"]
+        copy = ["org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy", f"-Dartifact={artifact}"]
         output = f"-DoutputDirectory={tmp_path}/cache/aether-infra/jdbc"
         subprocess.run(
             ["mvn", "--batch-mode", "--quiet", *copy, output], cwd=tmp_path, check=True, timeout=500

@@ -1,7 +1,5 @@
 """Real Terraform with the real provider applies the DigitalOcean stacks to a fake of DigitalOcean's API."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Terraform evaluates the expressions in a Droplet stack. These tests need no provider."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess
@@ -16,7 +14,7 @@ from real_terraform import terraform
 from stack_json import resources
 from vm_scripts import decode_droplet_user_data
 
-Synthesize = Callable[[str], dict[str, Any]]
+type Synthesize = Callable[[str], dict[str, Any]]
 VM = 'cloud.image = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"\n[cloud.digitalocean]\ncompute = "vm"\n'
 
 

@@ -1,7 +1,5 @@
 """Real Terraform evaluates the guards of a Droplet cluster. Built-in blocks replace those of the provider."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Real Terraform evaluates the guard of a tag. Built-in blocks replace those of the provider, which CI lacks."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

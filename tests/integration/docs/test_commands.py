@@ -1,7 +1,5 @@
 """The shell commands in the documentation run, with fakes in place of the tools that need a cloud."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,10 +1,8 @@
 """The documented installations lead to `cdktf synth`, with the real installers and registries.
 
-The cases cover each installer, each source and each maintained Node.js. For `cdktf deploy` after such an
+The cases cover each installer, each source and a Node.js of the user's. For `cdktf deploy` after such an
 installation, see `test_cdktf_alone_creates_and_deletes_a_cluster`.
 """
-
-from __future__ import annotations
 
 import json
 import re
@@ -27,10 +25,10 @@ def directory(tmp_path: Path) -> Iterator[Path]:
     shutil.rmtree(tmp_path)  # An installation has about 1 GB.
 
 
-def use_own_node(computer: Computer, version: int) -> None:
-    node = ROOT / f".venv/node-{version}/bin/node"
+def use_own_node(computer: Computer) -> None:
+    node = ROOT / ".venv/node/bin/node"
     if not node.exists():
-        pytest.skip(f"needs nodejs {version}, which `.ci/run test-all` installs")
+        pytest.skip("needs nodejs 26, which `.ci/run test-all` installs")
     computer.add_executable("node", node)
     computer.environment["JSII_NODE"] = "node"
 
@@ -60,10 +58,11 @@ def test_readme(directory: Path) -> None:
 
 
 @pytest.mark.weekly
-@pytest.mark.parametrize(("installer", "source", "node"), [("uv", "wheel", 26), ("pipx", "git", 22)])
-def test_guide(installer: str, source: str, node: int, directory: Path) -> None:
+@pytest.mark.parametrize(("installer", "source"), [("uv", "wheel"), ("pipx", "git")])
+def test_guide(installer: str, source: str, directory: Path) -> None:
     computer = Computer(directory, installer, source)
-    use_own_node(computer, node)
+    if installer == "uv":
+        use_own_node(computer)
     assert "warning: your shell" not in computer.run(read_commands(GUIDE, f"$ {installer} "))
     assert_synthesized(computer, computer.run(read_commands(GUIDE, "cdktf synth")))
     follow_advice(computer, "aether-infra init --cloud digitalocean --force --yes; aether-infra synth")

@@ -1,7 +1,5 @@
 """The Python examples in the documentation synthesize, and pass mypy."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

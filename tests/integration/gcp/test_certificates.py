@@ -1,7 +1,5 @@
 """Terraform evaluates the expressions that switch a load balancer to a new certificate."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess
@@ -11,7 +9,7 @@ from typing import Any
 import pytest
 from stack_json import name_of
 
-Synthesize = Callable[[str], dict[str, Any]]
+type Synthesize = Callable[[str], dict[str, Any]]
 VM = """
 [cloud]
 image = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"

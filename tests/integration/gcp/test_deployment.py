@@ -1,7 +1,5 @@
 """Real Terraform with the real provider applies the Google Cloud stacks to a fake of Google's APIs."""
 
-from __future__ import annotations
-
 import re
 from base64 import b64decode
 from collections import Counter

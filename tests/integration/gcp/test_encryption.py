@@ -1,7 +1,5 @@
 """The real provider plans no change to the encryption of a GKE cluster, whichever state GKE reports for it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

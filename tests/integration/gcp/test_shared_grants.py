@@ -1,7 +1,5 @@
 """Clusters of 0.11.0 that share a KMS key, a secret and a service account can part without harm."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Clusters with one name in several service projects share the firewall names of their host project."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A GKE cluster of 0.14.0 that serves plain HTTP, and shares its identity with its neighbors, becomes safe."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Real Docker builds both Dockerfiles, and runs the images as Fargate and the manager's VMs do."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

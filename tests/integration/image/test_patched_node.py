@@ -3,8 +3,6 @@
 They need Maven, unzip and zip, and download from Maven Central.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """An exported `push-image.sh` creates the registry with real Terraform, and pushes to a real one with real Docker."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

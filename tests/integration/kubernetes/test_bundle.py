@@ -1,7 +1,5 @@
 """Every revision of the pods keeps its bundle, with plain Terraform on a real Kubernetes control plane."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Configuration changes on a running cluster, with the real provider and a real Kubernetes control plane."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Each cloud's workload stack, applied to a real control plane with fake nodes that mirror the cloud's node pools."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -27,7 +25,7 @@ from state_server import serve_states
 from aether_infra.kubernetes.constructs.namespace import POD_SECURITY
 from kubernetes import client
 
-Document = dict[str, Any]
+type Document = dict[str, Any]
 PROVIDER = "hashicorp/kubernetes/2.38.0"
 KINDS = {
     kind["kind"]: kind for kind in yaml.safe_load(Path(__file__).with_name("custom-kinds.yaml").read_bytes())

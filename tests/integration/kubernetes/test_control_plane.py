@@ -1,7 +1,5 @@
 """All workloads and the manager's role, on a real Kubernetes API server."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`aether-infra deploy` and `destroy` under adverse conditions, on a real Kubernetes control plane."""
 
-from __future__ import annotations
-
 import json
 import re
 from functools import partial

@@ -1,7 +1,5 @@
 """The manual's way back from a deleted namespace, on real pods with real nodes."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

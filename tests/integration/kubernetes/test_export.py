@@ -1,7 +1,5 @@
 """An export for Kubernetes is applied, updated, interrupted and destroyed as its README and the manual say."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Plain Terraform blocks a restart of the whole cluster, from a file and in a team's stack, and its remedies work."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -20,7 +18,7 @@ from kubernetes import client
 
 pytestmark = pytest.mark.timeout(1200)
 IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-"
-Document = dict[str, Any]
+type Document = dict[str, Any]
 
 
 def from_file(namespace: str, release: str, stage: str = "test", *, protect: bool = True) -> Document:

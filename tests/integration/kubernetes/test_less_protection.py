@@ -1,7 +1,5 @@
 """A team can deploy without the rollout gate: with a role that cannot read pods, or with its own update strategy."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Expressions and guards of the managed Kubernetes clusters, evaluated by Terraform without a provider."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

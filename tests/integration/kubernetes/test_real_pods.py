@@ -3,8 +3,6 @@
 The operator does only what the manual and our messages say. `pytest -s` prints those, and the results of the requests.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

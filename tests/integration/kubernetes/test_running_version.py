@@ -1,7 +1,5 @@
 """Each real provider finds the version of a running cluster, and tolerates that there is none yet."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

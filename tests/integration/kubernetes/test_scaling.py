@@ -1,7 +1,5 @@
 """Autoscaling and a rolling update fail no request, on real pods. With `AETHER_NODE_JAR`, the nodes are real too."""
 
-from __future__ import annotations
-
 import re
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """The gate's real Terraform expressions and shell functions, in sequences of updates and failures."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from functools import cache

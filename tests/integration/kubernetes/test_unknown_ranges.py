@@ -1,7 +1,5 @@
 """Terraform checks the ranges of a Service that are unknown at synthesis."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Sequences of updates and failures, with plain Terraform and the real StatefulSet controller."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

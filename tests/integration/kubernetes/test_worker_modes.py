@@ -3,8 +3,6 @@
 `pytest -s` prints the results of the requests during the upgrade.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """Killing the manager with SIGKILL loses no operation and leaks no instance."""
 
-from __future__ import annotations
-
 import asyncio
 import multiprocessing
 import random

@@ -4,8 +4,6 @@ Set `AETHER_NODE_JAR` to aether-node.jar, and `AETHER_NODE_JAVA` to a `java` exe
 pytest with `-m real`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

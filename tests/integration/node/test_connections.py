@@ -1,7 +1,5 @@
 """The timeouts, the limit on uploads and the counts of one real node that has `max_concurrent_requests`."""
 
-from __future__ import annotations
-
 import re
 import select
 import socket
@@ -22,7 +20,7 @@ MIB = 2**20
 TIMEOUT_SECONDS = 10
 IDLE_SECONDS = 15
 SHOP = "https://shop.example.com"
-Send = Callable[[str], socket.socket]
+type Send = Callable[[str], socket.socket]
 
 
 @pytest.fixture(scope="module")

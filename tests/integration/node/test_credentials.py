@@ -1,7 +1,5 @@
 """Keys, tokens and optional fields on one real node, each beside a control without the repair."""
 
-from __future__ import annotations
-
 import re
 import time
 from concurrent.futures import ThreadPoolExecutor

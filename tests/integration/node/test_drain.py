@@ -1,7 +1,5 @@
 """How a real node treats kept connections when it drains and stops, with the repairs and without them."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress

@@ -5,8 +5,6 @@ It needs Debian's PostgreSQL, openssl and Maven.
 
 # ruff: noqa: S311, S608 - seeded test data
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Events on one real node, beside controls without the service repairs. `service/test_events.py` has three nodes."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import re

@@ -1,6 +1,4 @@
-"""The remedies and the advice about Aether's build, on one real node. It needs Maven 3.9 and the SDK 1.0.0-alpha."""
-
-from __future__ import annotations
+"""The remedies and the advice about Aether's build, on one real node. It needs Maven 3.10 and the SDK 1.0.0-alpha."""
 
 import re
 import shutil

@@ -2,8 +2,6 @@
 
 # ruff: noqa: S311, S608 - seeded test data
 
-from __future__ import annotations
-
 import itertools
 import re
 import shutil

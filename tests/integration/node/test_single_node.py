@@ -1,7 +1,5 @@
 """What we assume about Aether's codec tags and its log, on one real node that runs applications alone."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What each key reads from the management API of one real node, beside a control without the repair."""
 
-from __future__ import annotations
-
 import httpx
 import pytest
 from cluster_scenarios import NEEDS_REAL_NODES

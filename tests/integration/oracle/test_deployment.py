@@ -1,7 +1,5 @@
 """Real Terraform with the real provider applies the Oracle Cloud stacks to a fake of Oracle's APIs."""
 
-from __future__ import annotations
-
 import gzip
 import re
 from base64 import b64decode
@@ -20,7 +18,7 @@ from real_terraform import terraform
 from aether_infra.bundle.archive import pack_bundle
 from configs import ROOT, configs_of, weekly_except
 
-Synthesize = Callable[[str], dict[str, Any]]
+type Synthesize = Callable[[str], dict[str, Any]]
 VM = re.sub("management_cidrs = .*\n", "", (ROOT / "apps/examples/oracle-vm.toml").read_text("utf-8"))
 VM += "max_nodes = 8\n"
 VM_EVENTS = r"(create|delete) instance(?:pool)? aether-vm-(.*)"

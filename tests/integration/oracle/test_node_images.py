@@ -1,7 +1,5 @@
 """Terraform evaluates the expression that selects the OS image of an OKE node pool."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -5,8 +5,6 @@ Where it says "no", Terraform must accept the plan. The other platforms' checks 
 their mistakes in `tests/integration/rollout/`, `test_degraded.py` and `test_account_pins.py`.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -4,8 +4,6 @@ Terraform, its providers, kubectl and the AWS CLI are real. In each cell, the by
 nothing that still exists, and exit code 0 means that the operator's own cluster is as requested.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -5,8 +5,6 @@ deploy to the AWS emulator, to the fake of Google's APIs, or to a Kubernetes API
 previous release must avoid downtime.
 """
 
-from __future__ import annotations
-
 import json
 import lzma
 import os

@@ -3,15 +3,12 @@
 The scenarios share one API server and one initialized project, and most of them one cluster.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import chdir
 from pathlib import Path
-from typing import TypeAlias
 from unittest.mock import patch
 
 import pytest
@@ -24,7 +21,7 @@ from aether_infra.output.directory import read_stack
 from configs import ROOT
 
 pytestmark = pytest.mark.timeout(1800)
-Steps: TypeAlias = Callable[[Operator], None]
+type Steps = Callable[[Operator], None]
 NEED_A_CLOUD = {
     "bastion_in_network",
     "host_name_taken",

@@ -1,7 +1,5 @@
 """Real Terraform finds and locks each stack's one state. The stacks have no cloud resources."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Reading states and switching backends, with real Terraform and its built-in resources."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Each repair on Aether's real classes, beside a control that has all other repairs. `pytest -s` prints the figures."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Probing a real provider reproduces the committed `replacement.json`."""
 
-from __future__ import annotations
-
 import runpy
 import tomllib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Real Terraform deletes core nodes only after they have retired."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from itertools import pairwise

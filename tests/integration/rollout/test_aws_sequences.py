@@ -1,7 +1,5 @@
 """Plain `terraform apply` never stops a core node that the quorum needs, on Fargate and EC2."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any

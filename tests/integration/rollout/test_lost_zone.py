@@ -1,7 +1,5 @@
 """Updates on Fargate while a zone is down. Each test has its own emulator and provider."""
 
-from __future__ import annotations
-
 import tomllib
 from pathlib import Path
 

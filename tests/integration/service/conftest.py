@@ -1,7 +1,5 @@
 """What the scenarios with a database share."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

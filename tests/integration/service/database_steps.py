@@ -1,7 +1,5 @@
 """The steps that check "Connect a database"."""
 
-from __future__ import annotations
-
 import re
 import time
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """The steps that check the table of Aether's features, and the table of API keys."""
 
-from __future__ import annotations
-
 import json
 import time
 import tomllib

@@ -1,7 +1,5 @@
 """The steps of `test_production.py`: the production guide's cluster, with a database and a standalone worker."""
 
-from __future__ import annotations
-
 import copy
 import itertools
 import threading

@@ -3,8 +3,6 @@
 It runs in the namespaces of `local_cluster.py`, and ends with them.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A cluster of real nodes with the files of "Connect a database", and the clients that its steps use."""
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import os

@@ -3,8 +3,6 @@
 It needs what `test_production.py` needs. `node/test_events.py` has the cases for which one node is enough.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 The nodes run the unpatched JAR. It needs what `test_service.py` needs, but only the first test needs Aether's SDK.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import database_manual

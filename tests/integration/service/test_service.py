@@ -3,8 +3,6 @@
 It needs Debian's PostgreSQL, Maven, openssl and iptables.
 """
 
-from __future__ import annotations
-
 import shutil
 import tomllib
 from functools import partial

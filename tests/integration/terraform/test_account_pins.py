@@ -1,7 +1,5 @@
 """Plain Terraform rejects a plan with the credentials of another account. The providers are real, the clouds fakes."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex
@@ -21,7 +19,7 @@ from aether_infra.review.plan import find_reachable
 from aether_infra.review.predict import Stack
 
 pytestmark = pytest.mark.timeout(900)
-Document = dict[str, Any]
+type Document = dict[str, Any]
 FAKES = Path(__file__).parents[2] / "fakes"
 OTHER_SUBSCRIPTION = "11111111-2222-3333-4444-555555555555"
 

@@ -1,7 +1,5 @@
 """The real providers accept stacks that use `grant`, `allow_to` and parts from another stack."""
 
-from __future__ import annotations
-
 import json
 from importlib import import_module
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Terraform evaluates what the constructs of four clouds compute from sensitive references."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from importlib import import_module

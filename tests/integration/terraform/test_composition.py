@@ -1,7 +1,5 @@
 """Every cluster class passes `terraform validate` with the real provider in every composition scenario."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A blocked destroy deletes nothing, and its error says what to do."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

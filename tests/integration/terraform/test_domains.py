@@ -1,7 +1,5 @@
 """The DNS zone of `cloud.domain` is found among the account's zones."""
 
-from __future__ import annotations
-
 import json
 import re
 from importlib import import_module

@@ -1,7 +1,5 @@
 """Terraform accepts a stack built with generated bindings for a provider that this project does not bundle."""
 
-from __future__ import annotations
-
 import importlib
 import json
 import sys

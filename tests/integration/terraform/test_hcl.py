@@ -1,7 +1,5 @@
 """Terraform reads exported HCL as the original arguments."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The real providers accept the stacks of every example, and of the configurations in `tests/configs`."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

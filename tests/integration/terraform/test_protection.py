@@ -1,7 +1,5 @@
 """Terraform rejects plans that delete or replace protected resources."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Callable, Iterator
@@ -25,7 +23,7 @@ from aether_infra import move_construct
 from aether_infra.terraform.pinning import pin_address_type
 from aether_infra.terraform.protection import add_protection
 
-Plan = Callable[..., str]
+type Plan = Callable[..., str]
 
 
 @pytest.fixture

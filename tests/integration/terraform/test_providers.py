@@ -1,7 +1,5 @@
 """The real providers in `TF_PLUGIN_MIRROR` accept the exported module of every example."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

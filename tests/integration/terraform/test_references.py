@@ -1,7 +1,5 @@
 """Terraform evaluates the expressions that make references work like values. These tests need no provider."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

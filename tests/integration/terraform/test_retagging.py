@@ -1,7 +1,5 @@
 """A harmless change to what a team passes to a cluster changes nothing else. The real providers make the plans."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

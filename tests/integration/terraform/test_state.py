@@ -1,7 +1,5 @@
 """A state belongs to one cluster, and keeps its defaults from changing unnoticed."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Terraform evaluates an escaped string to exactly the original, whatever it contains."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

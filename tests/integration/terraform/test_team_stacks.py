@@ -1,7 +1,5 @@
 """Constructs in a team's own stack, with existing networks and values that are unknown until apply."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """References work in `public_routes` and `cors_origins`. Real Terraform evaluates and checks them."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

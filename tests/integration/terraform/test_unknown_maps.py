@@ -1,7 +1,5 @@
 """Terraform map variables work as `environment=`, `secrets=` and tags. Real Terraform evaluates the result."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

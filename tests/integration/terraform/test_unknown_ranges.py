@@ -1,7 +1,5 @@
 """Terraform judges a range that is a reference as Python judges one that is known."""
 
-from __future__ import annotations
-
 import json
 import random
 from ipaddress import IPv4Network

@@ -3,8 +3,6 @@
 `earlier-versions.json.xz` contains the examples and stacks of every release since 0.1.0 (commit 9dde9ee).
 """
 
-from __future__ import annotations
-
 import json
 import lzma
 import re

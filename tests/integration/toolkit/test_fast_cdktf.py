@@ -1,7 +1,5 @@
 """A program that imports this package behaves like one that uses stock cdktf."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """`python apps/synth.py`, as a pipeline runs it."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

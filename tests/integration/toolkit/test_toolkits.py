@@ -3,8 +3,6 @@
 `make environments` installs CDK Terrain and the oldest bindings. Their tests are skipped without it.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

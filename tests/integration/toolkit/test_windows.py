@@ -1,7 +1,5 @@
 """On Windows, the commands that need no cloud give the same results as on Linux. Wine stands in for Windows."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

@@ -3,8 +3,6 @@
 A first boot is expensive, so each test takes one guest through several steps. The node is real with `AETHER_NODE_JAR`.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable

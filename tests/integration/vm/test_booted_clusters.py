@@ -1,7 +1,5 @@
 """Three booted guests with real Aether nodes form a cluster and serve the demo, on each VM type."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

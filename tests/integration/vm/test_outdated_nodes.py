@@ -1,7 +1,5 @@
 """An apply fails while nodes still run old settings, on the clouds that cannot update a running VM."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

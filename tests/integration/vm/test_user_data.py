@@ -1,7 +1,5 @@
 """Terraform evaluates the expressions in the Oracle and DigitalOcean stacks, with constants in place of resources."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

@@ -1,7 +1,5 @@
 """The symptoms that `docs/reference/aether-bugs.md` names, on one real node with and without the web repairs."""
 
-from __future__ import annotations
-
 import re
 import socket
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """One real node under a flood, with and without the web repairs. `tests/cluster/test_admission.py` has the rules."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import zipfile

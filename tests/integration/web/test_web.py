@@ -1,7 +1,5 @@
 """A REST API on three real core nodes and a worker, with the patched image's Netty."""
 
-from __future__ import annotations
-
 import subprocess
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs the steps of `test_web.py`. It has the arguments of `local_cluster.py`."""
 
-from __future__ import annotations
-
 import http.client
 import itertools
 import json

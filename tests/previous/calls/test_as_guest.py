@@ -1,7 +1,5 @@
 """The programs that use every released class, method and argument, run again under a team's conditions."""
 
-from __future__ import annotations
-
 import json
 import re
 import runpy

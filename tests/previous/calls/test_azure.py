@@ -1,7 +1,5 @@
 """Every released class, method and argument of `aether_infra.azure` can be used, and reaches the stack."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

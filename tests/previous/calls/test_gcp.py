@@ -1,7 +1,5 @@
 """Every released class, method and argument of `aether_infra.gcp` can be used, and reaches the stack."""
 
-from __future__ import annotations
-
 import pytest
 from api_program import ACCESS_ARGUMENTS, CLUSTER_ARGUMENTS, Program
 

@@ -1,7 +1,5 @@
 """Every released class, method and argument of `aether_infra.kubernetes` can be used, and reaches the stack."""
 
-from __future__ import annotations
-
 import pytest
 from api_program import CLUSTER_ARGUMENTS, Program
 from cdktf import TerraformOutput

@@ -1,7 +1,5 @@
 """Every released class, method and argument that belongs to no single cloud can be used."""
 
-from __future__ import annotations
-
 from datetime import date
 from pathlib import Path
 

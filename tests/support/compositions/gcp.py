@@ -1,7 +1,5 @@
 """Several clusters that share parts from another stack, as a team would compose them."""
 
-from __future__ import annotations
-
 from functools import cache
 from tempfile import mkdtemp
 from typing import Any

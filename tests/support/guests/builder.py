@@ -1,10 +1,8 @@
 """Builds our Dockerfiles, unchanged, with the real Docker of a guest.
 
-The base images are assembled from Debian 13, which `python:3.13-slim` is also based on. Their package managers use a
+The base images are assembled from Debian 13, which `python:3.14-slim` is also based on. Their package managers use a
 file server on the guest.
 """
-
-from __future__ import annotations
 
 import shutil
 import subprocess
@@ -16,12 +14,12 @@ from vm_services import REGISTRIES
 
 from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from configs import ROOT
-from guests.downloads import download_libraries, download_wheels
+from guests.downloads import download_libraries, download_python, download_wheels
 from guests.guest import IMAGES
 from guests.network import Network
 from guests.seeds import Seed
 
-PYTHON_VERSION = "3.13"
+PYTHON_VERSION = (ROOT / ".python-version").read_text("utf-8").strip()
 FILES = f"http://{Seed().address}:8000"
 MIRROR = REGISTRIES["digitalocean"]
 """The registry that needs no login. It stands for Docker Hub and for GitHub's registry."""
@@ -45,7 +43,8 @@ ADD debian.tar /
 RUN echo 'deb [trusted=yes] {FILES}/srv/packages ./' >/etc/apt/sources.list
 
 FROM debian AS python
-RUN apt-get update && apt-get install --yes python3-venv && ln -s python{PYTHON_VERSION} /usr/bin/python
+COPY python /opt/python
+RUN ln -s /opt/python/bin/python /usr/bin/python
 ENV PIP_COMPILE=0 PIP_NO_INDEX=1 PIP_TRUSTED_HOST={Seed().address} PIP_FIND_LINKS={FILES}/share/wheels/
 
 FROM debian AS temurin
@@ -75,7 +74,7 @@ class Builder:
 
     def build_manager(self, extra: str, image: str) -> None:
         """Build the manager's image, as the manual describes."""
-        self._share_wheels(extra)
+        self._share_python(extra)
         self._build_base("python", f"python:{PYTHON_VERSION}-slim")
         self.guest.run(self.manager_command(extra, image))
 
@@ -85,10 +84,9 @@ class Builder:
 
     def install_cli(self) -> None:
         """Build a wheel of this package, and install it as `CLI`."""
-        self._share_wheels("runtime-aws")  # These include the CLI's own dependencies.
+        self._share_python("runtime-aws")  # These include the CLI's own dependencies.
         self.guest.run(f"""
-            apt-get install --yes python3-venv
-            python3 -m venv /opt/aether-infra
+            /share/bases/python/bin/python -m venv /opt/aether-infra
             export PIP_COMPILE=0 PIP_NO_INDEX=1 PIP_FIND_LINKS=/share/wheels
             /opt/aether-infra/bin/pip wheel --no-deps --wheel-dir /root/wheel {self._checkout}
             /opt/aether-infra/bin/pip install /root/wheel/*.whl
@@ -116,9 +114,11 @@ class Builder:
             self._build_base(stage, image)
             self.guest.run(f"docker push {image}")
 
-    def _share_wheels(self, extra: str) -> None:
+    def _share_python(self, extra: str) -> None:
         wheels = download_wheels(extra, PYTHON_VERSION)
         shutil.copytree(wheels, self.guest.share / "wheels", dirs_exist_ok=True)
+        if not (self._bases / "python").exists():
+            shutil.copytree(download_python(PYTHON_VERSION), self._bases / "python", symlinks=True)
 
     def _build_base(self, stage: str, image: str) -> None:
         self.guest.run(f"{BUILD} --target {stage} --tag {image} /share/{self._bases.name}")

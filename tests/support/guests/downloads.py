@@ -1,7 +1,5 @@
 """Downloads what our Dockerfiles install, because a guest has no route to a package registry."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil
@@ -49,6 +47,12 @@ def download_wheels(extra: str, python_version: str) -> Path:
             )
 
     return _cache(f"{python_version} {requirements} {constraints.read_text()}", download)
+
+
+def download_python(version: str) -> Path:
+    """Return conda-forge's build of Python, which runs from any directory. Debian 13 has only Python 3.13."""
+    create = ("micromamba", "create", "--quiet", "--yes", "--channel=conda-forge", f"python={version}")
+    return _cache(f"python {version}", lambda directory: _run(*create, f"--prefix={directory}"))
 
 
 def download_libraries(node_jar: str) -> Path:

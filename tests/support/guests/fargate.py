@@ -4,8 +4,6 @@ Each field becomes the option of `docker run` that AWS documents for it, and an 
 https://docs.aws.amazon.com/AmazonECS/latest/APIReference/API_ContainerDefinition.html
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

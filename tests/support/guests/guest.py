@@ -1,7 +1,5 @@
 """One VM: its disks, its power button, and the services that its cloud offers it."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """A network of guests with a container registry, and without a route to the host or to anywhere else."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

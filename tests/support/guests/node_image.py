@@ -1,7 +1,5 @@
 """The container image of a node: with the real JAR if `AETHER_NODE_JAR` names one, and otherwise with the fake."""
 
-from __future__ import annotations
-
 import io
 import os
 import shutil

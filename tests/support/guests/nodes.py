@@ -1,7 +1,5 @@
 """A configuration for each VM type, and what the boot tests do with a node on a guest."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64decode
 

@@ -1,7 +1,5 @@
 """What each cloud gives a new VM, as Terraform renders it from a synthesized stack."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

@@ -1,7 +1,5 @@
 """What runs beside a test: the provisioner of volumes, and clients."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator

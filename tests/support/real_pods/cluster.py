@@ -1,7 +1,5 @@
 """Hosts with containerd and a kubelet. The test's own namespace routes between them, and has kube-proxy and CoreDNS."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A network namespace for the test itself, and control groups for its hosts."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """HAProxy in place of an Application Load Balancer whose targets are node ports."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from tempfile import NamedTemporaryFile

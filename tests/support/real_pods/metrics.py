@@ -1,7 +1,5 @@
 """The part of metrics-server that a HorizontalPodAutoscaler needs. The figures are the kubelets' own."""
 
-from __future__ import annotations
-
 import json
 import ssl
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The operator's terminal in a test on real pods."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Download a consistent backup from a cluster. This takes no lock, so it needs only a key that can read."""
 
-from __future__ import annotations
-
 import time
 from typing import Final
 

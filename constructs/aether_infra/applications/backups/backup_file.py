@@ -5,8 +5,6 @@ repository. `app backup` writes it as a tar archive with gzip, whose checksum co
 extracted to the disk.
 """
 
-from __future__ import annotations
-
 import gzip
 import io
 import os
@@ -18,7 +16,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path, PurePath, PurePosixPath
 from tempfile import TemporaryDirectory
-from typing import BinaryIO, Final, TypeVar
+from typing import BinaryIO, Final
 
 from attrs import evolve, field, frozen
 
@@ -59,8 +57,6 @@ OTHER_FORMATS: Final = {
 }
 """The problem to report for each unsupported format, by the file's first bytes."""
 ARCHIVE_ERRORS: Final = (EOFError, OverflowError, ValueError, gzip.BadGzipFile, tarfile.TarError, zlib.error)
-
-P = TypeVar("P", bound=PurePath)
 
 
 @frozen
@@ -253,8 +249,6 @@ def _unpack(content: bytes) -> dict[PurePosixPath, bytes]:
     size = 0
     with tarfile.open(fileobj=io.BytesIO(content), mode="r:") as archive:
         for member in archive:
-            if member.size < 0:  # Python before 3.13.6 would loop forever (CVE-2025-8194).
-                raise tarfile.ReadError("a file has a negative size")
             size += member.size
             _check_size(size)  # A sparse file is larger than its part of the archive.
             if member.isfile() and (file := archive.extractfile(member)):
@@ -265,7 +259,7 @@ def _unpack(content: bytes) -> dict[PurePosixPath, bytes]:
     return files
 
 
-def _find_root(records: Iterable[P]) -> P:
+def _find_root[P: PurePath](records: Iterable[P]) -> P:
     roots = sorted({record.parent for record in records})
     if not roots:
         hint = "pass a file from `aether-infra app backup`, or a copy of /data/applications"

@@ -1,7 +1,5 @@
 """Deploy an application from a backup. The cluster records a new change, and ignores the backup's generation."""
 
-from __future__ import annotations
-
 from attrs import evolve, frozen
 
 from aether_infra.applications import bug_checks, observed, repository

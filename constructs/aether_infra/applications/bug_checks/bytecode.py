@@ -3,8 +3,6 @@
 Source: https://docs.oracle.com/javase/specs/jvms/se25/html/jvms-4.html, and jvms-6.html for the instructions.
 """
 
-from __future__ import annotations
-
 import io
 import re
 from collections.abc import Iterator, Mapping, Sequence

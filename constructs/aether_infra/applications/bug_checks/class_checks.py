@@ -1,7 +1,5 @@
 """Decide whether a class that a slice's JAR lacks will be missing on the nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from aether_infra.applications.bug_checks.defects import Defect

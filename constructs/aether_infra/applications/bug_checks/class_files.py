@@ -4,8 +4,6 @@ Source: `generateTypeCodecEntry` in FactoryClassGenerator.java, and RouteSourceG
 https://github.com/pragmaticalabs/pragmatica (1.0.0-alpha).
 """
 
-from __future__ import annotations
-
 import io
 import re
 import zipfile

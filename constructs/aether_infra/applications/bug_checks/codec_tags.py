@@ -3,8 +3,6 @@
 Source: SliceCodec.java in https://github.com/pragmaticalabs/pragmatica (1.0.0-alpha).
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterable, Iterator
 from pathlib import Path

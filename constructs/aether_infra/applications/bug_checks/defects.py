@@ -1,7 +1,5 @@
 """What a check has found in a release, and whether that is a reason to reject it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Iterator
 
 from attrs import evolve, frozen

@@ -1,7 +1,5 @@
 """Download the JARs of the recorded versions, so that a check can compare a release with them."""
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
 from functools import cached_property

@@ -4,8 +4,6 @@ A core node merges these tables into the settings of its `aether.toml`, so a sli
 Source: DynamicConfigManager.java and AetherNode.java in https://github.com/pragmaticalabs/pragmatica (1.0.0-alpha).
 """
 
-from __future__ import annotations
-
 import re
 import tomllib
 from collections.abc import Iterator
@@ -43,7 +41,7 @@ def _list_endpoints(blueprint: Blueprint) -> list[str]:
     text = blueprint.files.get(RESOURCES, b"").decode("utf-8-sig", "replace")
     try:
         endpoints = tomllib.loads(text).get("endpoints")
-    except (RecursionError, ValueError):  # Aether has its own parser, which may accept the file.
+    except RecursionError, ValueError:  # Aether has its own parser, which may accept the file.
         return list(dict.fromkeys(HEADER.findall(text)))
     if not isinstance(endpoints, dict):
         return []

@@ -4,8 +4,6 @@ Aether rejects a blueprint in which a publisher has no subscriber (PubSubValidat
 blueprint of its own. The repairs remove that rule.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from aether_infra.applications.desired import SharedState

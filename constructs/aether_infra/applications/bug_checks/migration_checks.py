@@ -7,8 +7,6 @@ Source: AetherSchemaManager.java and SchemaHistoryRepository.java in https://git
 (1.0.0-alpha).
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain

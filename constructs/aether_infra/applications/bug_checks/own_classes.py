@@ -5,8 +5,6 @@ and the sibling package `shared`. Everything else in the JAR is a library, whose
 Source: PackageSlicesMojo.java in https://github.com/pragmaticalabs/pragmatica (1.0.0-alpha).
 """
 
-from __future__ import annotations
-
 import io
 import re
 import zipfile

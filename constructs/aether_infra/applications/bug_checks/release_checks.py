@@ -3,10 +3,8 @@
 A defect rejects a release only if the result is certainly wrong, and the running version does not have that defect.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Final, TypeAlias
+from typing import Final
 
 from aether_infra.applications.bug_checks.class_checks import find_class_defects
 from aether_infra.applications.bug_checks.defects import Defect, excuse_known
@@ -36,7 +34,7 @@ from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.management_api import ManagementApi
 
 ALLOW_DEFECTS: Final = "--allow-defects"
-Jars: TypeAlias = Mapping[str, Slice | None]
+type Jars = Mapping[str, Slice | None]
 """The slices of a version, by artifact. None stands for a JAR that is unknown."""
 
 

@@ -4,8 +4,6 @@ Source: SpiResourceProvider.java, AetherNode.java and DynamicConfigManager.java 
 https://github.com/pragmaticalabs/pragmatica (1.0.0-alpha), and the resource factories that its node JAR lists.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Final
 

@@ -4,8 +4,6 @@ Source: AppHttpServer.java, SecurityValidator.java and ConfigLoader.java in http
 (1.0.0-alpha).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from enum import Enum, StrEnum, auto
 from typing import Final

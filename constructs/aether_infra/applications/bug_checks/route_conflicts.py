@@ -1,7 +1,5 @@
 """Find the routes that would take requests from another application. All applications share one port."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from aether_infra.applications.bug_checks.defects import Defect

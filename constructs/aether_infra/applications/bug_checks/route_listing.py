@@ -1,7 +1,5 @@
 """The routes in the output of `aether-infra app deploy`, and who can call them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any

@@ -4,8 +4,6 @@ A generated router passes the path parameters and then the query parameters to t
 position. Source: RouteSourceGenerator.java in https://github.com/pragmaticalabs/pragmatica (1.0.0-alpha).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import Final

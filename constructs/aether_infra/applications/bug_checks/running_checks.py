@@ -1,7 +1,5 @@
 """The checks of one release that compare it with the applications that already run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from aether_infra.applications.bug_checks.deployed_files import DeployedFiles

@@ -5,8 +5,6 @@ This module splits a script as the nodes do (`bundle/java/migrations/Statements.
 
 # ruff: noqa: S105 - tokens of SQL
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final, NamedTuple

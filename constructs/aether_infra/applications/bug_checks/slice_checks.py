@@ -1,7 +1,5 @@
 """Find the slices that cannot load, or that would stop all writes. `--allow-defects` does not override these checks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from aether_infra.applications.bug_checks.class_files import find_serialized_types

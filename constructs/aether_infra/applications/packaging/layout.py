@@ -11,8 +11,6 @@ a blueprint with `ZipInputStream`, which would stop at a gap. The compressed byt
 depend on this machine's zlib.
 """
 
-from __future__ import annotations
-
 import io
 import zipfile
 import zlib

@@ -1,7 +1,5 @@
 """Wait until new nodes have reported their repairs, so that a large JAR can be deployed right after the cluster."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable
 from contextlib import suppress

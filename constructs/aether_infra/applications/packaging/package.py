@@ -1,7 +1,5 @@
 """Package a version of an application: its entries in the record, its blueprint, and the JARs to upload."""
 
-from __future__ import annotations
-
 import io
 import zipfile
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -39,7 +37,7 @@ from aether_infra.remote.management_api import ManagementApi
 EMPTY_JAR: Final = b"PK\x05\x06" + bytes(18)
 LOAD_SECONDS_PER_MIB: Final = 1
 
-Review = Callable[[Mapping[str, Slice | None]], Iterable[Problem]]
+type Review = Callable[[Mapping[str, Slice | None]], Iterable[Problem]]
 """Finds further problems with the slices of a version, by artifact. None means that only the nodes have the JAR."""
 
 

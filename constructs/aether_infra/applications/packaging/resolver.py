@@ -1,7 +1,5 @@
 """Find the JAR that the nodes would load for each slice: the user's file, the cluster's copy, or one from Maven."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from attrs import evolve

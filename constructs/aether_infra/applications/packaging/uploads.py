@@ -1,7 +1,5 @@
 """Decide whether a cluster can take the JAR of a slice, and in which layout. That depends on the nodes' repairs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 from math import ceil

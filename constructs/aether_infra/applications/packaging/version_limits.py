@@ -1,7 +1,5 @@
 """Find what a given version of Aether cannot run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from aether_infra.applications import bug_checks

@@ -1,7 +1,5 @@
 """A bucket for the access logs of load balancers."""
 
-from __future__ import annotations
-
 from cdktf_cdktf_provider_aws.s3_bucket import S3Bucket
 from cdktf_cdktf_provider_aws.s3_bucket_lifecycle_configuration import (
     S3BucketLifecycleConfiguration,

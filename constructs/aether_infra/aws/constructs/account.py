@@ -1,7 +1,5 @@
 """The AWS account and region that a stack is deployed to. The values are unknown until apply."""
 
-from __future__ import annotations
-
 from cdktf_cdktf_provider_aws.data_aws_caller_identity import DataAwsCallerIdentity
 from cdktf_cdktf_provider_aws.data_aws_partition import DataAwsPartition
 from cdktf_cdktf_provider_aws.data_aws_region import DataAwsRegion

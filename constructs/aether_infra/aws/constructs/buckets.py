@@ -1,7 +1,5 @@
 """The names and access settings of every bucket that a stack creates."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cdktf_cdktf_provider_aws.s3_bucket import S3Bucket

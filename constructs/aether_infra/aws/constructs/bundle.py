@@ -1,7 +1,5 @@
 """The bundle in S3, from which the nodes on Fargate and EC2 download it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

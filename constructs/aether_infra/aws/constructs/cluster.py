@@ -1,7 +1,5 @@
 """The base class of the clusters on Fargate, EC2 and EKS."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import pairwise
@@ -307,6 +305,7 @@ class AwsCluster(CloudCluster):
         **ports: int,
     ) -> None:
         """Add the nodes' security group and the load balancer. `NodeAccess` describes the arguments."""
+        routing: dict[str, Any] = self._routing | ports
         self.access = NodeAccess(
             self,
             "access",
@@ -316,7 +315,7 @@ class AwsCluster(CloudCluster):
             deregistration_delay_seconds=deregistration_delay_seconds,
             target_type=target_type,
             security_group=security_group,
-            **self._routing | ports,
+            **routing,
         )
         self.application_url = self.access.application_url
         self.management_url = self.access.management_url

@@ -1,7 +1,5 @@
 """The cluster autoscaler, which adds EKS instances for pending pods and removes idle ones."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import Any, Final

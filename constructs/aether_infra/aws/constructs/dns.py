@@ -1,7 +1,5 @@
 """Host names in Route 53, with ACM certificates."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Unpack

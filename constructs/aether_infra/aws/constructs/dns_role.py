@@ -1,7 +1,5 @@
 """The policies of the role in `hosted_zone_role_arn`, which belongs to the account of the hosted zones."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from aether_infra.aws.config import AwsConfig

@@ -1,7 +1,5 @@
 """An Aether cluster on EC2 instances."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final, Unpack
 

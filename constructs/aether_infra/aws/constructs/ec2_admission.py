@@ -4,8 +4,6 @@ A new worker that does not serve reports itself unhealthy before the refresh's w
 check would also replace a worker that drains on purpose, and a lifecycle hook would need more permissions to deploy.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from constructs import Construct

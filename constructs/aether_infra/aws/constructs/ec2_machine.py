@@ -1,7 +1,5 @@
 """The boot scripts of an EC2 instance that runs a node."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

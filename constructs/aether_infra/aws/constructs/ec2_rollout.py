@@ -1,7 +1,5 @@
 """Installs nodes on EC2 and updates the core nodes one at a time, through Systems Manager."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from hashlib import sha256
 from typing import Final

@@ -1,7 +1,5 @@
 """The add-ons of an EKS cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Maps a cluster's provider and parts to keys of `[cloud.aws]`, so that the rules for `aether.toml` check them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """An existing Application Load Balancer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any, Unpack
 

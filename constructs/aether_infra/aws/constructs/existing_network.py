@@ -1,7 +1,5 @@
 """An existing VPC, validated at plan time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, Unpack
 

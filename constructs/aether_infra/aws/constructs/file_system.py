@@ -1,7 +1,5 @@
 """EFS file systems."""
 
-from __future__ import annotations
-
 from typing import Final, Unpack
 
 from cdktf import TerraformResource, TerraformResourceLifecycle

@@ -1,7 +1,5 @@
 """IAM roles and policies."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, Final, Literal

@@ -1,9 +1,6 @@
 """Construct ids and resource names."""
 
-from __future__ import annotations
-
 import re
-from typing import TypeVar
 
 from cdktf import TerraformElement, TerraformIterator, TerraformResource, Token
 from constructs import Construct
@@ -12,8 +9,6 @@ from aether_infra.cluster.tokens import LIST_TOKEN, TOKEN
 from aether_infra.terraform.argument_checks import iterate_list
 from aether_infra.terraform.builtin import Moved, resource_address
 from aether_infra.terraform.moves import original_expression
-
-Item = TypeVar("Item", bound=str | None)
 
 
 def construct_id(scope: Construct, name: str) -> str:
@@ -35,7 +30,7 @@ def label(scope: Construct, value: str | float) -> str:
     return re.sub(r"[^A-Za-z0-9_.-]+", "_", original_expression(scope, value)).strip("_")[:100]
 
 
-def iterate(item: Item) -> tuple[TerraformIterator | None, Item | str]:
+def iterate[Item: str | None](item: Item) -> tuple[TerraformIterator | None, Item | str]:
     """Return the `for_each` and the value for a list item. cdktf encodes a wholly unknown list as one item."""
     if not item or not Token.is_unresolved([item]):
         return None, item

@@ -3,8 +3,6 @@
 Source: https://registry.terraform.io/providers/hashicorp/aws/latest/docs/resources/security_group (as of 2027-01).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final

@@ -1,7 +1,5 @@
 """Lambda functions whose code is a module of this package."""
 
-from __future__ import annotations
-
 import io
 import re
 import zipfile

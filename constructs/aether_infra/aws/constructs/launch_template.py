@@ -1,7 +1,5 @@
 """The launch template of EC2 workers and EKS node groups."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Literal
 

@@ -1,7 +1,5 @@
 """The listener rules by which several services share a load balancer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import permutations, product
 from typing import Final

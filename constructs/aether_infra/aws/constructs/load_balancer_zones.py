@@ -1,7 +1,5 @@
 """Warns if a load balancer lacks a zone of the nodes. It would neither check those nodes nor send them requests."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cdktf_cdktf_provider_aws.data_aws_subnets import DataAwsSubnets, DataAwsSubnetsFilter

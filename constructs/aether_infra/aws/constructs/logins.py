@@ -3,8 +3,6 @@
 Source: https://repost.aws/knowledge-center/elb-configure-authentication-alb (as of 2027-01).
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

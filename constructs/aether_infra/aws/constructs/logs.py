@@ -1,7 +1,5 @@
 """Log groups."""
 
-from __future__ import annotations
-
 from typing import Unpack
 
 from cdktf_cdktf_provider_aws.cloudwatch_log_group import CloudwatchLogGroup

@@ -3,8 +3,6 @@
 This package does not copy such tags, because each new tag would change a launch template and replace its instances.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

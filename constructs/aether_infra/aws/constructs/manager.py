@@ -1,7 +1,5 @@
 """The runtime manager of a cluster on Fargate or EC2."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Unpack
 

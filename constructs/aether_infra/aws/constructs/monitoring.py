@@ -1,7 +1,5 @@
 """Metrics and alarms of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, Final, Unpack

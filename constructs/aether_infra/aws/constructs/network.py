@@ -1,12 +1,10 @@
 """A new VPC with its subnets, routes and endpoints."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence
 from ipaddress import IPv4Network
-from typing import Final, TypeAlias, Unpack
+from typing import Final, Unpack
 
 from cdktf import Fn, ITerraformDependable, Precondition, TerraformResource, TerraformResourceLifecycle, Token
 from cdktf_cdktf_provider_aws.data_aws_availability_zones import (
@@ -414,7 +412,7 @@ class Network(Component):
         )
 
 
-AnyNetwork: TypeAlias = Network | ExistingNetwork
+type AnyNetwork = Network | ExistingNetwork
 
 
 def subnet_in_zone(network: AnyNetwork, zone: str) -> str:

@@ -1,9 +1,7 @@
 """Network access to the nodes of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from cdktf import ITerraformDependable, TerraformResource
 from cdktf_cdktf_provider_aws.lb_target_group import LbTargetGroup, LbTargetGroupHealthCheck
@@ -21,7 +19,7 @@ from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
 from aether_infra.terraform.argument_checks import reject
 
-AnyLoadBalancer: TypeAlias = LoadBalancer | ExistingLoadBalancer
+type AnyLoadBalancer = LoadBalancer | ExistingLoadBalancer
 
 
 class NodeAccess(Construct):

@@ -1,7 +1,5 @@
 """The node groups of an EKS cluster."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """Private host names in AWS Cloud Map."""
 
-from __future__ import annotations
-
 from cdktf import Precondition, TerraformResourceLifecycle
 from cdktf_cdktf_provider_aws.service_discovery_instance import ServiceDiscoveryInstance
 from cdktf_cdktf_provider_aws.service_discovery_private_dns_namespace import (

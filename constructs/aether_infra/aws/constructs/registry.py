@@ -1,10 +1,8 @@
 """The image registry."""
 
-from __future__ import annotations
-
 import json
 import re
-from typing import Final, TypeAlias, Unpack
+from typing import Final, Unpack
 
 from cdktf import TerraformStack
 from cdktf_cdktf_provider_aws.ecr_lifecycle_policy import EcrLifecyclePolicy
@@ -132,7 +130,7 @@ class ExistingRegistry(Component):
         return _pull_statements(self, image, scope or self)
 
 
-AnyRegistry: TypeAlias = Registry | ExistingRegistry
+type AnyRegistry = Registry | ExistingRegistry
 
 
 def _split_arn(arn: str) -> list[str]:

@@ -1,10 +1,8 @@
 """The roles and security groups that a team's administrators must create, as documents for AWS's APIs."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from attrs import evolve
 from cdktf import TerraformResource, Token
@@ -21,7 +19,7 @@ from aether_infra.cluster.tokens import LIST_TOKEN, TOKEN
 from aether_infra.terraform.signature import validated
 from aether_infra.terraform.tree import stack_of
 
-Document: TypeAlias = dict[str, Any]
+type Document = dict[str, Any]
 VERSION: Final = "2012-10-17"
 NOTES: Final = {
     ":file-system/*": (

@@ -4,8 +4,6 @@ Each requirement is an instance of a resource that stores the time of its first 
 are new. An output would be enough for the change review, but a plan cannot read an output's previous value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Turns the references in policies and rules into values that an administrator can use before the first deployment."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from functools import cached_property

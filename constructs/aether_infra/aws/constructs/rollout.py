@@ -1,7 +1,5 @@
 """The rollout gate, which makes Terraform update one core node at a time."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Final

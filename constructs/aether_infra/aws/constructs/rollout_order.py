@@ -9,8 +9,6 @@ The tag cannot reveal a node that was changed outside Terraform. A postcondition
 a node without a check. The user then overwrites the tag, which makes the check run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """A cluster's secrets in AWS Secrets Manager, and the permissions to read them."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping

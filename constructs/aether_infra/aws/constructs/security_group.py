@@ -1,10 +1,8 @@
 """Security groups."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from attrs import frozen
 from cdktf import Fn, TerraformResource, TerraformResourceLifecycle, Token
@@ -27,8 +25,8 @@ from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.replacement import defer_deletion
 from aether_infra.terraform.tree import stack_of
 
-Direction: TypeAlias = Literal["ingress", "egress"]
-IpProtocol: TypeAlias = Literal["tcp", "udp"]
+type Direction = Literal["ingress", "egress"]
+type IpProtocol = Literal["tcp", "udp"]
 DNS_PORT: Final = 53
 
 

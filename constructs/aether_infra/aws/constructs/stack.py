@@ -1,7 +1,5 @@
 """The stack that `[cloud.aws]` describes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final, cast
 

@@ -1,7 +1,5 @@
 """Parts of ECS task definitions that the nodes, their sidecars and the manager share."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

@@ -4,13 +4,11 @@ This module checks what ECS would reject during the apply, and what would keep a
 `ContainerDependency`, `FirelensConfiguration` and `LogConfiguration` in the API reference of ECS (as of 2026-12).
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import PurePosixPath
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal
 
 from attrs import define, field, frozen
 
@@ -29,9 +27,9 @@ from aether_infra.terraform.argument_checks import (
 )
 from aether_infra.terraform.unknown_maps import list_entries
 
-LogDriver: TypeAlias = Literal["awsfirelens", "awslogs", "splunk"]
-LogRouter: TypeAlias = Literal["fluentbit", "fluentd"]
-DependencyCondition: TypeAlias = Literal["START", "HEALTHY", "COMPLETE", "SUCCESS"]
+type LogDriver = Literal["awsfirelens", "awslogs", "splunk"]
+type LogRouter = Literal["fluentbit", "fluentd"]
+type DependencyCondition = Literal["START", "HEALTHY", "COMPLETE", "SUCCESS"]
 
 NODE: Final = "aether"
 """Name of the node's container."""

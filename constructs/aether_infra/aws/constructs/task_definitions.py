@@ -1,7 +1,5 @@
 """The task definitions of a cluster on Fargate: one for each core node, and one for the workers."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any, Final

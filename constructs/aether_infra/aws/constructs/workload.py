@@ -1,7 +1,5 @@
 """The nodes in the EKS cluster that `[cloud.aws]` describes."""
 
-from __future__ import annotations
-
 from typing import Any, cast
 
 from constructs import Construct

@@ -4,8 +4,6 @@ The checks use only what the stack reads anyway. A data source inside a `check` 
 no plan would be empty. `doctor` makes the further lookups.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cdktf import TerraformIterator, TerraformLocal, TerraformResourceLifecycle, Token

@@ -1,7 +1,5 @@
 """Access to clusters on AWS, through the AWS CLI and its Session Manager plugin."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator, Mapping
@@ -196,7 +194,7 @@ class SecretsManagerKeys(KeyStore):
             return text
         try:
             return str(json.loads(text or "")[key])
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             expected = f"a JSON object with {key}" if key else "a string"
             raise AccessError(f"the secret {arn} is not {expected}") from None
 

@@ -1,9 +1,7 @@
 """The AWS CLI for a deployed cluster."""
 
-from __future__ import annotations
-
 import time
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from attrs import field, frozen
 
@@ -23,7 +21,6 @@ ARN_ACCOUNT: Final = r"arn:(?:[^:]*:){3}(\d{12}):"
 ARN_REGION: Final = r"arn:[^:]+:[^:]+:([^:]+):"
 SESSION_SECONDS: Final = 1800
 """Age at which an assumed role's credentials are refreshed. They last an hour, and a restart can take longer."""
-T = TypeVar("T")
 
 
 @frozen
@@ -56,7 +53,7 @@ class AwsCli:
         """Run a command and return its JSON output."""
         return self.executable(region).query(command, *arguments)
 
-    def read(self, type_: type[T], command: str, *arguments: str, at: str = "", region: str = "") -> T:
+    def read[T](self, type_: type[T], command: str, *arguments: str, at: str = "", region: str = "") -> T:
         """Run a command and parse its output, as `responses.read` does."""
         return read(self.executable(region), type_, command, *arguments, at=at)
 

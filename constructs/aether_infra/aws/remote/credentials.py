@@ -3,8 +3,6 @@
 Source: https://docs.aws.amazon.com/sdkref/latest/guide/standardized-credentials.html (as of 2027-01).
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from configparser import Error, RawConfigParser

@@ -1,7 +1,5 @@
 """The checks of `doctor --account` for hosted zones and certificates. Each lookup that fails is only a warning."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import Final

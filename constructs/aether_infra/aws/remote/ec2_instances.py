@@ -1,7 +1,5 @@
 """Lists, restarts and terminates the EC2 instances of a cluster. Their manager is an ECS task."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """Lists, restarts and stops the ECS tasks of a cluster."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -6,8 +6,6 @@ https://docs.aws.amazon.com/guardduty/latest/ug/using-iac-with-gdu-automated-age
 https://github.com/hashicorp/terraform-provider-aws/pull/46953, which also has their names and their tag.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from typing import Any, Final

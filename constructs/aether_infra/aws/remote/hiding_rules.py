@@ -1,7 +1,5 @@
 """Finds the listener rules that take a cluster's requests. Terraform cannot list a listener's rules."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, Self
 

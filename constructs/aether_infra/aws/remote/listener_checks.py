@@ -1,7 +1,5 @@
 """The checks for `listener_arn` before a deployment. Terraform finds these problems during the apply, or never."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from attrs import frozen

@@ -1,7 +1,5 @@
 """Where Fargate sends the nodes' output, according to the task definitions in the state."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

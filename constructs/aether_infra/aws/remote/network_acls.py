@@ -4,8 +4,6 @@ An ACL filters what enters and leaves a subnet, and the matching rule with the l
 so replies need rules too. Source: https://docs.aws.amazon.com/vpc/latest/userguide/nacl-rules.html (as of 2027-01).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import IPv4Address, IPv4Network
 from itertools import product

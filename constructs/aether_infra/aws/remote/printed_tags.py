@@ -1,7 +1,5 @@
 """Tags, as the AWS CLI prints them for load balancers, certificates and Cloud Map."""
 
-from __future__ import annotations
-
 from attrs import field, frozen
 
 

@@ -1,7 +1,5 @@
 """Reads whether existing roles and security groups meet requirements. A deployment works without these reads."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any

@@ -4,8 +4,6 @@ Terraform cannot make these lookups. A denied data source fails the plan, and on
 change in every plan.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

@@ -5,19 +5,17 @@ organization's policy misses. So a policy that restricts regions would deny ever
 Source: https://github.com/aws/aws-cli/issues/10525 (as of 2027-01).
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import product
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from attrs import frozen
 
 from aether_infra.aws.regions import partition
 from aether_infra.aws.remote.cli import AwsCli
 
-Condition: TypeAlias = Mapping[str, Mapping[str, Sequence[str]]]
+type Condition = Mapping[str, Mapping[str, Sequence[str]]]
 GLOBAL_REGIONS: Final = {
     "aws": {"iam": "us-east-1", "route53": "us-east-1"},
     "aws-cn": {"iam": "cn-north-1", "route53": "cn-northwest-1"},

@@ -1,7 +1,5 @@
 """The rules for the account and region of existing resources, for IAM roles, and for tags."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final

@@ -1,7 +1,5 @@
 """The rules for the size, architecture and placement of tasks and instances."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Final

@@ -1,7 +1,5 @@
 """The rules for the cluster's database, and for backups."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from aether_infra.aws.database_settings import find_conflicts, find_missing_root

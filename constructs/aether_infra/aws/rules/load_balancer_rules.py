@@ -1,7 +1,5 @@
 """The rules for the load balancer, its clients and its host names."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The rules for zones, subnets, NAT and security groups."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Network

@@ -4,8 +4,6 @@ Blob Storage would need an account key in the state, or a role that propagates t
 11460 and 26785 of https://github.com/hashicorp/terraform-provider-azurerm.
 """
 
-from __future__ import annotations
-
 import bz2
 from functools import cache
 from hashlib import sha256

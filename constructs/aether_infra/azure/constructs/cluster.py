@@ -1,7 +1,5 @@
 """The base class of the clusters on AKS and virtual machines."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Literal
 from zlib import crc32

@@ -1,7 +1,5 @@
 """Host names in Azure DNS."""
 
-from __future__ import annotations
-
 from typing import Unpack
 
 from cdktf import Fn, TerraformResourceLifecycle, Token

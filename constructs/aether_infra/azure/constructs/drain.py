@@ -4,8 +4,6 @@ Sources, as of 2026-12: https://github.com/MicrosoftDocs/azure-docs/issues/46939
 https://learn.microsoft.com/en-us/azure/virtual-machine-scale-sets/virtual-machine-scale-sets-terminate-notification
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from aether_infra.cluster.machine import CONFIG_DIRECTORY, SERVICE, UNIT_DIRECTORY

@@ -1,7 +1,5 @@
 """Load balancers and their addresses."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import ceil
 from typing import Literal, Unpack

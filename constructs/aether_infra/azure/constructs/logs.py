@@ -1,7 +1,5 @@
 """Log collection with Log Analytics."""
 
-from __future__ import annotations
-
 from typing import Any, Final, Literal, Unpack
 
 from cdktf_cdktf_provider_azurerm.data_azurerm_log_analytics_workspace import DataAzurermLogAnalyticsWorkspace

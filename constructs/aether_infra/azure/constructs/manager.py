@@ -1,7 +1,5 @@
 """The runtime manager of a cluster on Azure virtual machines."""
 
-from __future__ import annotations
-
 from typing import Final, Unpack
 
 from attrs import evolve

@@ -1,10 +1,8 @@
 """New and existing virtual networks."""
 
-from __future__ import annotations
-
 from functools import cached_property
 from ipaddress import IPv4Network
-from typing import Final, TypeAlias, Unpack
+from typing import Final, Unpack
 
 from cdktf import Fn, ITerraformDependable, Op, Token
 from cdktf_cdktf_provider_azurerm.data_azurerm_subnet import DataAzurermSubnet
@@ -206,7 +204,7 @@ class ExistingNetwork(Component):
         return Token.as_string(outbound)
 
 
-AnyNetwork: TypeAlias = Network | ExistingNetwork
+type AnyNetwork = Network | ExistingNetwork
 
 
 def _split_range(cidr: str) -> tuple[str, str]:

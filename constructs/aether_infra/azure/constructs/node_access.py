@@ -1,7 +1,5 @@
 """The security group and load balancer addresses of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Final

@@ -1,7 +1,5 @@
 """Keeps the priorities in a network security group unique. Azure would reject a duplicate only during the apply."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from itertools import count

@@ -1,7 +1,5 @@
 """Azure-specific protection: management locks and the disk type."""
 
-from __future__ import annotations
-
 from cdktf import TerraformResource
 from cdktf_cdktf_provider_azurerm.management_lock import ManagementLock
 from constructs import Construct

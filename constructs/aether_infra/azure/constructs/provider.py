@@ -1,7 +1,5 @@
 """Configures the azurerm provider."""
 
-from __future__ import annotations
-
 import re
 from typing import Any, Final
 

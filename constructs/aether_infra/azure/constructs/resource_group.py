@@ -1,14 +1,12 @@
 """Helpers for resource groups, unique names and resource IDs."""
 
-from __future__ import annotations
-
-from typing import Any, TypeAlias
+from typing import Any
 
 from cdktf import Fn, Token
 from cdktf_cdktf_provider_azurerm.data_azurerm_resource_group import DataAzurermResourceGroup
 from cdktf_cdktf_provider_azurerm.resource_group import ResourceGroup
 
-AnyResourceGroup: TypeAlias = ResourceGroup | DataAzurermResourceGroup
+type AnyResourceGroup = ResourceGroup | DataAzurermResourceGroup
 
 
 def placement(resource_group: AnyResourceGroup) -> dict[str, Any]:

@@ -1,7 +1,5 @@
 """Network security groups."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property
 from ipaddress import IPv4Network, collapse_addresses

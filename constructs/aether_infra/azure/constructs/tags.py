@@ -1,7 +1,5 @@
 """Tags. The azurerm provider has no default tags."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Final

@@ -1,7 +1,5 @@
 """The virtual machines of core nodes and of the runtime manager."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

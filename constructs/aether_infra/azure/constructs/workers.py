@@ -1,7 +1,5 @@
 """The scale set and the VM template of the workers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import ceil
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The nodes in the AKS cluster that `[cloud.azure]` describes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from math import ceil

@@ -1,7 +1,5 @@
 """Access to clusters on Azure, through the Azure CLI and Azure Bastion."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 from functools import partial

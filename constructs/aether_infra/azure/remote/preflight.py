@@ -1,7 +1,5 @@
 """Preflight checks for Azure."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping
 from fnmatch import fnmatchcase

@@ -3,8 +3,6 @@
 Source: https://learn.microsoft.com/en-us/azure/virtual-network/network-security-groups-overview (as of 2027-01).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from ipaddress import IPv4Network
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Checks the routes and the security group of an existing subnet. A plan reads neither, so it needs no permission."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from ipaddress import IPv4Network

@@ -9,11 +9,11 @@ cdktf fetches the arguments through a callback into Python (`synthesizeAttribute
 render blocks as lists of objects in HCL.
 """
 
-from __future__ import annotations
+from __future__ import annotations  # `inspect.signature` would evaluate names that only type checkers import.
 
 from collections.abc import Callable, Mapping
 from functools import wraps
-from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, ParamSpec, TypeVar, cast
+from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, cast
 
 import cdktf
 import jsii
@@ -147,11 +147,7 @@ class ProviderSource:
         )
 
 
-Parameters = ParamSpec("Parameters")
-Instance = TypeVar("Instance")
-
-
-def constructor(
+def constructor[Instance, **Parameters](
     signature: Callable[Concatenate[Instance, Parameters], None],
 ) -> Callable[Concatenate[Instance, Parameters], None]:
     """Implement the `__init__` of a generated class, which only declares a signature.

@@ -4,7 +4,7 @@ A value is valid if Terraform would accept it. Tokens and expressions (`${…}`)
 unknown until apply. All problems of one object are reported together.
 """
 
-from __future__ import annotations
+from __future__ import annotations  # `inspect.signature` would evaluate names that only type checkers import.
 
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -4,10 +4,8 @@
 token.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, ClassVar, Generic, Self, TypeVar, cast, overload
+from typing import Any, ClassVar, Self, cast, overload
 
 import cdktf
 from cdktf import Fn, IResolvable, Token
@@ -29,11 +27,8 @@ from aether_infra.bindgen.runtime.arguments import (
 Parent = cdktf.TerraformResource | cdktf.TerraformDataSource | cdktf.ComplexObject
 """A construct or object whose attributes can be referenced."""
 
-Read = TypeVar("Read")
-Write = TypeVar("Write")
 
-
-class Attribute(Argument, Generic[Read, Write]):
+class Attribute[Read, Write](Argument):
     """An attribute of a generated class. Reading it returns a token, and assigning to it changes the argument."""
 
     @overload
@@ -67,7 +62,7 @@ class Attribute(Argument, Generic[Read, Write]):
         return parent.interpolation_for_attribute(self.name)
 
 
-class _Value(Attribute[Read, Write]):
+class _Value[Read, Write](Attribute[Read, Write]):
     """A value for which cdktf has a dedicated token type."""
 
     KIND: ClassVar[Kind]
@@ -177,9 +172,6 @@ class Anything(Attribute[IResolvable, Any]):
 
 # Objects
 
-Reference = TypeVar("Reference", bound="ObjectReference")
-Given = TypeVar("Given", bound=Block)
-
 
 class ObjectReference(Schema, cdktf.ComplexObject):
     """A reference to an object. Each of its attributes is a token."""
@@ -199,7 +191,7 @@ class ObjectReference(Schema, cdktf.ComplexObject):
         )
 
 
-class ObjectList(cdktf.ComplexList, Generic[Reference]):
+class ObjectList[Reference: ObjectReference](cdktf.ComplexList):
     """A reference to a list of objects."""
 
     def __init__(self, parent: Parent, name: str, reference: type[Reference], *, is_set: bool) -> None:
@@ -212,7 +204,7 @@ class ObjectList(cdktf.ComplexList, Generic[Reference]):
         return reference(parent, name, index, in_set=is_set)
 
 
-class ObjectMap(cdktf.ComplexMap, Generic[Reference]):
+class ObjectMap[Reference: ObjectReference](cdktf.ComplexMap):
     """A reference to a map of objects."""
 
     def __init__(self, parent: Parent, name: str, reference: type[Reference]) -> None:
@@ -225,7 +217,7 @@ class ObjectMap(cdktf.ComplexMap, Generic[Reference]):
         return reference(parent, f'{name}["{key}"]')
 
 
-class Object(Attribute[Reference, Given | IResolvable], Generic[Reference, Given]):
+class Object[Reference: ObjectReference, Given: Block](Attribute[Reference, Given | IResolvable]):
     """One object, with its reference class and its input class (`block`). See `Struct` and `Argument`."""
 
     def __init__(
@@ -241,14 +233,16 @@ class Object(Attribute[Reference, Given | IResolvable], Generic[Reference, Given
         super().__init__(Struct(reference, block, complete, mode), traits, name)
 
 
-class ComputedObject(Attribute[Reference, Any], Generic[Reference]):
+class ComputedObject[Reference: ObjectReference](Attribute[Reference, Any]):
     """One read-only object."""
 
     def __init__(self, reference: type[Reference], traits: int, mode: str = "", name: str = "") -> None:
         super().__init__(Struct(reference, container=mode), traits, name)
 
 
-class Objects(Attribute[ObjectList[Reference], Sequence[Given] | IResolvable], Generic[Reference, Given]):
+class Objects[Reference: ObjectReference, Given: Block](
+    Attribute[ObjectList[Reference], Sequence[Given] | IResolvable]
+):
     """A list or set of objects, depending on `mode`. See `Object` for the other arguments."""
 
     def __init__(
@@ -267,15 +261,15 @@ class Objects(Attribute[ObjectList[Reference], Sequence[Given] | IResolvable], G
         super().__init__(kind, traits, name, min_items=min_items, max_items=max_items)
 
 
-class ComputedObjects(Attribute[ObjectList[Reference], Any], Generic[Reference]):
+class ComputedObjects[Reference: ObjectReference](Attribute[ObjectList[Reference], Any]):
     """A read-only list or set of objects."""
 
     def __init__(self, reference: type[Reference], traits: int, mode: str, name: str = "") -> None:
         super().__init__(Collection(mode, Struct(reference)), traits, name)
 
 
-class ObjectsByKey(
-    Attribute[ObjectMap[Reference], Mapping[str, Given] | IResolvable], Generic[Reference, Given]
+class ObjectsByKey[Reference: ObjectReference, Given: Block](
+    Attribute[ObjectMap[Reference], Mapping[str, Given] | IResolvable]
 ):
     """A map of objects, or labeled blocks. See `Objects` for the arguments."""
 
@@ -294,7 +288,7 @@ class ObjectsByKey(
         super().__init__(kind, traits, name, min_items=min_items, max_items=max_items)
 
 
-class ComputedObjectsByKey(Attribute[ObjectMap[Reference], Any], Generic[Reference]):
+class ComputedObjectsByKey[Reference: ObjectReference](Attribute[ObjectMap[Reference], Any]):
     """A read-only map of objects."""
 
     def __init__(self, reference: type[Reference], traits: int, name: str = "") -> None:

@@ -1,7 +1,5 @@
 """Renders the arguments of generated classes for cdktf's JSON and HCL output."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 

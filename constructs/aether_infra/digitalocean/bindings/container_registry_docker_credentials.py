@@ -3,8 +3,6 @@
 # fmt: off
 """`digitalocean_container_registry_docker_credentials`, a resource of digitalocean/digitalocean 2.99.1."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cdktf import IResolvable, ITerraformDependable, ITerraformIterator, TerraformProvider

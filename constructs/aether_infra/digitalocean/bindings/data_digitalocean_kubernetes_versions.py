@@ -3,8 +3,6 @@
 # fmt: off
 """`digitalocean_kubernetes_versions`, a data source of digitalocean/digitalocean 2.99.1."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cdktf import ITerraformDependable, ITerraformIterator, TerraformProvider

@@ -3,8 +3,6 @@
 # fmt: off
 """`digitalocean_project_resources`, a resource of digitalocean/digitalocean 2.99.1."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cdktf import IResolvable, ITerraformDependable, ITerraformIterator, TerraformProvider

@@ -3,8 +3,6 @@
 # fmt: off
 """`digitalocean`, a provider configuration of digitalocean/digitalocean 2.99.1."""
 
-from __future__ import annotations
-
 from constructs import Construct
 
 from aether_infra.bindgen.runtime import OPTIONAL, Number, Provider, Text, constructor

@@ -3,8 +3,6 @@
 # fmt: off
 """`digitalocean_spaces_bucket`, a resource of digitalocean/digitalocean 2.99.1."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 # fmt: off
 """`digitalocean_uptime_check`, a resource of digitalocean/digitalocean 2.99.1."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cdktf import IResolvable, ITerraformDependable, ITerraformIterator, TerraformProvider

@@ -1,7 +1,5 @@
 """The nodes' bundle in Spaces."""
 
-from __future__ import annotations
-
 from hashlib import md5
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Host names in DigitalOcean DNS, and their certificates."""
 
-from __future__ import annotations
-
 import json
 from typing import Unpack
 

@@ -1,7 +1,5 @@
 """Cloud firewalls for Droplets."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final, Unpack
 

@@ -1,7 +1,5 @@
 """Regional load balancers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import Unpack

@@ -1,8 +1,6 @@
 """The runtime manager of a cluster on Droplets."""
 
-from __future__ import annotations
-
-from typing import Final, Unpack
+from typing import Any, Final, Unpack
 
 from cdktf import TerraformResourceLifecycle
 from cdktf_cdktf_provider_digitalocean.droplet import Droplet
@@ -62,11 +60,12 @@ class Manager(VmManager):
         machine = self._describe_machine(
             data_device=f"{VOLUME_DEVICE}{name}-data", host_script=BLOCK_METADATA, **settings
         )
+        arguments: dict[str, Any] = nodes.droplet | {"size": droplet_size}
         self.droplet = Droplet(
             self,
             "Resource",
             name=name,
-            **nodes.droplet | {"size": droplet_size},
+            **arguments,
             volume_ids=[volume.id],
             user_data=add_compressed(self, "user-data", cluster, nodes.cloud_config(machine)),
             monitoring=True,

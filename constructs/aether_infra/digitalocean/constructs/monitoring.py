@@ -1,7 +1,5 @@
 """Email alerts."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final, Unpack
 

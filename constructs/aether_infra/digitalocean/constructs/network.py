@@ -1,8 +1,6 @@
 """New and existing VPCs."""
 
-from __future__ import annotations
-
-from typing import TypeAlias, Unpack
+from typing import Unpack
 
 from cdktf import Postcondition, TerraformResourceLifecycle
 from cdktf_cdktf_provider_digitalocean.data_digitalocean_vpc import DataDigitaloceanVpc
@@ -119,4 +117,4 @@ class ExistingNetwork(Component):
         self.cidr = self.ip_range = self.vpc.ip_range
 
 
-AnyNetwork: TypeAlias = Network | ExistingNetwork
+type AnyNetwork = Network | ExistingNetwork

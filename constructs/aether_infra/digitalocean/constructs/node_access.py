@@ -1,7 +1,5 @@
 """The load balancers of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

@@ -4,8 +4,6 @@ Tags belong to the whole account. Creating one that exists succeeds, and deletin
 A second cluster of the same name would therefore adopt the first one's tags, and its cleanup would delete them.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cdktf import Postcondition, TerraformDataSource, TerraformResourceLifecycle

@@ -1,7 +1,5 @@
 """Projects, which group resources in DigitalOcean's console and on its bills."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cdktf import TerraformResource

@@ -4,8 +4,6 @@ DigitalOcean rejects an overlapping pod range with "This range/size overlaps wit
 Source: https://github.com/digitalocean-labs/mcp-digitalocean/pull/260 (as of 2026-12).
 """
 
-from __future__ import annotations
-
 import zlib
 from ipaddress import IPv4Network
 from typing import Final

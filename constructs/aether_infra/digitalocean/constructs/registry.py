@@ -1,7 +1,5 @@
 """The account's container registry."""
 
-from __future__ import annotations
-
 from typing import Final, Unpack
 
 from cdktf import Fn, Op, Token

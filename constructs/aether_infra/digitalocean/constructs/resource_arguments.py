@@ -1,7 +1,5 @@
 """Changes resource arguments, with either CDKTF's prebuilt bindings or our bindings for CDK Terrain."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

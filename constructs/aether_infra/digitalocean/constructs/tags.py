@@ -1,7 +1,5 @@
 """Tags. A DigitalOcean tag is a single string, and the provider has no default tags."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final
 

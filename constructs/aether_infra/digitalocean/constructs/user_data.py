@@ -1,7 +1,5 @@
 """The user data of a Droplet, including the service that shares addresses and keys."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

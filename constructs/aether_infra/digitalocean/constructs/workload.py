@@ -1,7 +1,5 @@
 """The nodes in the DOKS cluster that `[cloud.digitalocean]` describes."""
 
-from __future__ import annotations
-
 from typing import Any, Final, cast
 
 from constructs import Construct

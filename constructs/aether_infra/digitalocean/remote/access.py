@@ -1,7 +1,5 @@
 """Access to clusters on DigitalOcean, through doctl and SSH, which is only open to `management_cidrs`."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

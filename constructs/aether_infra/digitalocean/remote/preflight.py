@@ -1,7 +1,5 @@
 """Preflight checks for DigitalOcean."""
 
-from __future__ import annotations
-
 import os
 import re
 import time

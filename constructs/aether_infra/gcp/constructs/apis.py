@@ -1,7 +1,5 @@
 """Enables the Google APIs that a stack uses."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cdktf import TerraformProvider, TerraformResource

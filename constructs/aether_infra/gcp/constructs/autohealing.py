@@ -1,7 +1,5 @@
 """The port on which a managed instance group checks the health of its VMs."""
 
-from __future__ import annotations
-
 from shlex import join
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Connects instance groups to load balancers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

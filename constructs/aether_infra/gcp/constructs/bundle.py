@@ -1,7 +1,5 @@
 """The nodes' bundle in Cloud Storage."""
 
-from __future__ import annotations
-
 from cdktf import TerraformResourceLifecycle
 from cdktf_cdktf_provider_google.storage_bucket import StorageBucket
 from cdktf_cdktf_provider_google.storage_bucket_iam_member import StorageBucketIamMember

@@ -1,7 +1,5 @@
 """Customer-managed encryption keys."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, Unpack
 

@@ -1,7 +1,5 @@
 """IAM role bindings on individual resources."""
 
-from __future__ import annotations
-
 import re
 from importlib import import_module
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Service accounts."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The instance template of nodes and of the runtime manager."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any, Final

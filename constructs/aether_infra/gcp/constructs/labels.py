@@ -1,7 +1,5 @@
 """Labels on the resources of one construct. The provider's `default_labels` cover a whole stack."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -1,9 +1,7 @@
 """Load balancer addresses, certificates and security policies. `backends.py` connects them to VMs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import Final, TypeAlias, Unpack
+from typing import Final, Unpack
 
 from cdktf import TerraformLocal, TerraformResourceLifecycle
 from cdktf_cdktf_provider_google.compute_address import ComputeAddress
@@ -239,4 +237,4 @@ class PassthroughLoadBalancer(Component):
         return f"http://{self.host_name or self.address.address}{port}"
 
 
-AnyLoadBalancer: TypeAlias = LoadBalancer | PassthroughLoadBalancer
+type AnyLoadBalancer = LoadBalancer | PassthroughLoadBalancer

@@ -1,7 +1,5 @@
 """Log buckets in Cloud Logging."""
 
-from __future__ import annotations
-
 from typing import Unpack
 
 from cdktf_cdktf_provider_google.logging_project_bucket_config import LoggingProjectBucketConfig

@@ -1,7 +1,5 @@
 """The runtime manager on Compute Engine."""
 
-from __future__ import annotations
-
 from typing import Any, Final, Unpack
 
 from cdktf import ITerraformDependable, TerraformResourceLifecycle

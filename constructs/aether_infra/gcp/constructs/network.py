@@ -1,10 +1,8 @@
 """New and existing VPC networks."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
-from typing import TypeAlias, Unpack
+from typing import Unpack
 
 from cdktf import Fn, Token
 from cdktf_cdktf_provider_google.compute_network import ComputeNetwork
@@ -182,7 +180,7 @@ class ExistingNetwork(Component):
         self.nat = None
 
 
-AnyNetwork: TypeAlias = Network | ExistingNetwork
+type AnyNetwork = Network | ExistingNetwork
 
 
 def _split(path: str) -> tuple[str | None, str]:

@@ -1,7 +1,5 @@
 """Firewall rules and the default load balancer of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The node pools of a GKE cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

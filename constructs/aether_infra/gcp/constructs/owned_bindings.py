@@ -9,10 +9,8 @@ https://cloud.google.com/sdk/gcloud/reference/kms/keys/add-iam-policy-binding an
 https://cloud.google.com/sdk/gcloud/reference/beta/secrets/add-iam-policy-binding
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from cdktf import TerraformResource
 from constructs import Construct
@@ -22,10 +20,9 @@ from aether_infra.terraform.moves import Forgotten
 
 ALWAYS: Final = 'request.time > timestamp("2020-01-01T00:00:00Z")'
 OWNER_ID: Final = "aether-bindings"
-Binding = TypeVar("Binding", bound=TerraformResource)
 
 
-def add_owned_binding(
+def add_owned_binding[Binding: TerraformResource](
     create: Callable[..., Binding], scope: Construct, id_: str, *, owner: str, **arguments: Any
 ) -> Binding:
     """Add a binding that no other cluster can create or revoke.

@@ -1,7 +1,5 @@
 """Guards against changes that a cluster on Compute Engine cannot survive."""
 
-from __future__ import annotations
-
 from constructs import Construct
 
 from aether_infra.terraform.pinning import pin_value

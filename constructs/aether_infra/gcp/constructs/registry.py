@@ -1,7 +1,5 @@
 """Container image repositories in Artifact Registry."""
 
-from __future__ import annotations
-
 from typing import Unpack
 
 from cdktf import TerraformLocal

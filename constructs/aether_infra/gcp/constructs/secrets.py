@@ -1,7 +1,5 @@
 """A cluster's secrets in Secret Manager."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
 from typing import Any

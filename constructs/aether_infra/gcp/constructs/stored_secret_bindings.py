@@ -1,7 +1,5 @@
 """Serves states of 0.6.0 and earlier on Google Cloud, in which a secret's binding was named after its variable."""
 
-from __future__ import annotations
-
 from cdktf import TerraformElement, TerraformResource
 from constructs import Construct
 

@@ -1,7 +1,5 @@
 """Access to clusters on Google Cloud, through gcloud and Identity-Aware Proxy."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections import defaultdict

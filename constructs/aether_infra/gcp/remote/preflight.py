@@ -1,7 +1,5 @@
 """Preflight checks for Google Cloud."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Merges the arguments that a user adds, such as `pod`, with our own."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -5,8 +5,6 @@ runs `kubectl rollout undo`. The provider can neither abandon an object nor list
 permissions. So an index in the namespace names the bundles, and each plan keeps those that still exist.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Logic that the managed Kubernetes clusters of all clouds share: node pool layout and version pinning."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from attrs import frozen

@@ -1,7 +1,5 @@
 """The runtime manager in a Kubernetes cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from typing import Any, Final, Unpack

@@ -6,8 +6,6 @@ Sources (as of 2026-12): https://istio.io/latest/docs/ambient/usage/networkpolic
 https://github.com/linkerd/linkerd2/issues/15246.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 

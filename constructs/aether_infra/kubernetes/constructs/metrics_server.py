@@ -1,7 +1,5 @@
 """The metrics server, for Kubernetes clusters that come without one. The workers' autoscaler needs it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The namespace of an Aether cluster, either existing or new."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The pod of an Aether node, as the `template` of a StatefulSet or a Deployment."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 

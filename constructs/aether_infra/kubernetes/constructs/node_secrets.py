@@ -1,7 +1,5 @@
 """The nodes' Secrets: generated API keys, the user's own, and copies from a cloud's secret store."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """Reads how a pod's `spec` keeps the core nodes apart."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

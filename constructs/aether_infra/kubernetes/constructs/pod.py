@@ -1,7 +1,5 @@
 """The parts that all of our pods and containers share."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final

@@ -4,8 +4,6 @@ A container reads a ConfigMap again whenever it restarts, so a bad setting would
 spared. Terraform therefore copies the settings into the pod template, which never changes for a running pod.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from aether_infra.cluster.cluster import AetherCluster

@@ -1,7 +1,5 @@
 """Warns about the defaults that an argument such as `pod` removes, although the pods depend on them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 

@@ -4,8 +4,6 @@
 make synthesis about 50% slower. One stack can use both that package and this module.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
@@ -158,7 +156,7 @@ class KubernetesResource(_PlainArguments, TerraformResource):
         return digest
 
 
-AddObject = Callable[..., KubernetesResource]
+type AddObject = Callable[..., KubernetesResource]
 """Adds an object to a cluster's namespace, given its id, type, name and further arguments."""
 
 

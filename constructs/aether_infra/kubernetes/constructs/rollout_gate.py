@@ -10,8 +10,6 @@ The nodes guard the later steps of an update themselves: see `gate-pod.sh`.
 Source: https://github.com/kubernetes/kubernetes/blob/v1.37.0/pkg/controller/statefulset/stateful_set_control.go
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The base class of the `<cloud>-workload` stacks, which run the nodes in a Kubernetes cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, TypedDict, Unpack
 
@@ -11,12 +9,13 @@ from constructs import Construct
 from aether_infra.cluster.api_keys import MANAGER_KEYS
 from aether_infra.cluster.names import resource_name
 from aether_infra.config.aether_config import AetherConfig
+from aether_infra.config.section import CloudSection
 from aether_infra.kubernetes.constructs.aether_workload import AetherWorkload
 from aether_infra.kubernetes.constructs.manager import Manager
 from aether_infra.kubernetes.constructs.node_secrets import StoredSecrets
 from aether_infra.kubernetes.constructs.resource import KubernetesProvider, KubernetesResource
 from aether_infra.kubernetes.shared_names import object_labels
-from aether_infra.terraform.stack import ClusterStack, Section
+from aether_infra.terraform.stack import ClusterStack
 
 SECRET_PREFIX: Final = "kubernetes:"  # noqa: S105 - a prefix
 """Prefix of a reference to a Kubernetes Secret in `aether.toml`."""
@@ -37,7 +36,7 @@ class WorkloadArguments(TypedDict, total=False):
     rollout_gate: bool
 
 
-class WorkloadStack(ClusterStack[Section]):
+class WorkloadStack[Section: CloudSection](ClusterStack[Section]):
     """A stack that runs the nodes in a Kubernetes cluster.
 
     It is a separate stack because the provider needs the address of the Kubernetes API at plan time.

@@ -1,7 +1,5 @@
 """The Services and network policies of the nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

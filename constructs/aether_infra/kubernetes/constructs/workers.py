@@ -1,7 +1,5 @@
 """The workers' Deployment and its autoscaler."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """An Aether cluster on an existing Kubernetes cluster: `[cloud.kubernetes]`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from constructs import Construct

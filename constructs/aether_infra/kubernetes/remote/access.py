@@ -1,7 +1,5 @@
 """Access to nodes in Kubernetes, through kubectl."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """The connection to a Kubernetes API server through kubectl, and the objects that it returns."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
@@ -9,7 +7,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from functools import cached_property
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from attrs import field, frozen
 
@@ -22,7 +20,6 @@ from aether_infra.remote.executables import AccessError, Executable, private_fil
 
 KUBECTL: Final = Executable("kubectl", "https://kubernetes.io/docs/tasks/tools/")
 INSTANCE: Final = "app.kubernetes.io/instance"
-T = TypeVar("T")
 
 
 @frozen
@@ -129,13 +126,13 @@ class KubernetesApi:
         self.kubectl = self.kubectl.bind(f"--context={name}")
         return f"namespace {namespace} of context {name} ({server})"
 
-    def get(self, type_: type[T], kind: str, name: str, namespace: str = "") -> T | None:
+    def get[T](self, type_: type[T], kind: str, name: str, namespace: str = "") -> T | None:
         """Read an object; None if it does not exist."""
         kubectl = self.kubectl.bind(f"--namespace={namespace}") if namespace else self.kubectl
         found = kubectl.query(f"get {kind} --ignore-not-found", name)
         return parse(type_, found, f"kubectl get {kind}") if found else None
 
-    def find(self, type_: type[list[T]], kind: str, selector: str) -> list[T]:
+    def find[T](self, type_: type[list[T]], kind: str, selector: str) -> list[T]:
         """List the objects that match a label selector."""
         return read(self.kubectl, type_, f"get {kind} --selector={selector}", at="items")
 

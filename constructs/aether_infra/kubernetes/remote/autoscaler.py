@@ -3,8 +3,6 @@
 Source of the conditions: `pkg/controller/podautoscaler/horizontal.go` of Kubernetes.
 """
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Final
 

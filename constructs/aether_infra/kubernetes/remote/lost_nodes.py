@@ -3,8 +3,6 @@
 Source: https://kubernetes.io/docs/tasks/run-application/force-delete-stateful-set-pod/
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Verifies that a namespace contains the cluster in the Terraform state."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from attrs import frozen

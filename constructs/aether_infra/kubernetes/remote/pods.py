@@ -1,7 +1,5 @@
 """Lists, restarts and deletes the pods of a cluster."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Sequence

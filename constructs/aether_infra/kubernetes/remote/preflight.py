@@ -1,7 +1,5 @@
 """Preflight checks for an existing Kubernetes cluster."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Finds and deletes the core nodes' volumes, which a StatefulSet leaves behind."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Final

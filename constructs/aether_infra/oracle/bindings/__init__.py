@@ -3,8 +3,6 @@
 # fmt: off
 """Bindings for oracle/oci 8.28.0. Each module is imported on first use."""
 
-from __future__ import annotations
-
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 

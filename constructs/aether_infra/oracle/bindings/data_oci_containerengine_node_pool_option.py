@@ -3,8 +3,6 @@
 # fmt: off
 """`oci_containerengine_node_pool_option`, a data source of oracle/oci 8.28.0."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cdktf import IResolvable, ITerraformDependable, ITerraformIterator, TerraformProvider

@@ -3,8 +3,6 @@
 # fmt: off
 """`oci_core_vcn`, a data source of oracle/oci 8.28.0."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cdktf import ITerraformDependable, ITerraformIterator, TerraformProvider

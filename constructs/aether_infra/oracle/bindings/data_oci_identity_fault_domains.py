@@ -3,8 +3,6 @@
 # fmt: off
 """`oci_identity_fault_domains`, a data source of oracle/oci 8.28.0."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

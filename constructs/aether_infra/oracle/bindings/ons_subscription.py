@@ -3,8 +3,6 @@
 # fmt: off
 """`oci_ons_subscription`, a resource of oracle/oci 8.28.0."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The nodes' bundle in Object Storage."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cdktf import TerraformLocal, TerraformResourceLifecycle

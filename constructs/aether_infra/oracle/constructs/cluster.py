@@ -1,7 +1,5 @@
 """The base class of the clusters on OKE and compute instances."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from cdktf import TerraformDataSource, TerraformResource

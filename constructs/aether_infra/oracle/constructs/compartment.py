@@ -1,7 +1,5 @@
 """Compartments, dynamic groups and policies."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Final, Unpack
 

@@ -1,7 +1,5 @@
 """Host names in Oracle Cloud DNS."""
 
-from __future__ import annotations
-
 from typing import Unpack
 
 from cdktf import TerraformResourceLifecycle, Token

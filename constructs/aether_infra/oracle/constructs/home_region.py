@@ -1,7 +1,5 @@
 """The provider configuration for a tenancy's home region, where policies and dynamic groups must be written."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import count
 from typing import Any

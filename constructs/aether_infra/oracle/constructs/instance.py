@@ -1,7 +1,5 @@
 """Helpers for the compute instances of nodes, the runtime manager and OKE."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from cdktf import Token

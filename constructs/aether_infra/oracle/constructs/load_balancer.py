@@ -1,7 +1,5 @@
 """Load balancers for compute instances. On OKE, Kubernetes creates its own."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, Unpack
 

@@ -1,7 +1,5 @@
 """Service logs."""
 
-from __future__ import annotations
-
 from typing import Unpack
 
 from cdktf import Annotations, TerraformStack

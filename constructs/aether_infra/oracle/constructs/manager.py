@@ -1,7 +1,5 @@
 """The runtime manager of a cluster on Oracle Cloud compute instances."""
 
-from __future__ import annotations
-
 from typing import Final, Unpack
 
 from cdktf import TerraformResourceLifecycle

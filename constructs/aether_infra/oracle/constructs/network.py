@@ -1,11 +1,9 @@
 """New and existing virtual cloud networks (VCNs)."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from ipaddress import IPv4Network
-from typing import Any, Final, TypeAlias, Unpack
+from typing import Any, Final, Unpack
 
 from cdktf import Fn, Token
 from constructs import Construct
@@ -126,11 +124,14 @@ class Network(Component):
                 prohibit_public_ip_on_vnic=role not in public,
                 route_table_id=tables["public" if role in public else "private"].id,
                 security_list_ids=[self.vcn.default_security_list_id],
-                **common | {"display_name": f"{self.name}-{role}"},
+                **self._name_after(role, common),
             )
             for role, (bits, position) in SUBNETS.items()
             if kubernetes or role in {"load-balancer", "nodes"}
         }
+
+    def _name_after(self, role: str, arguments: dict[str, Any]) -> dict[str, Any]:
+        return arguments | {"display_name": f"{self.name}-{role}"}
 
     def _protect(self, *, protect: bool) -> None:
         cidr = self.cidr
@@ -157,9 +158,7 @@ class Network(Component):
             add_protection(gateway, protect=protect)
             to_internet = [_route(gateway.id)]
         return {
-            kind: CoreRouteTable(
-                self, f"{kind}-routes", route_rules=routes, **common | {"display_name": f"{self.name}-{kind}"}
-            )
+            kind: CoreRouteTable(self, f"{kind}-routes", route_rules=routes, **self._name_after(kind, common))
             for kind, routes in (("public", [_route(internet.id)]), ("private", [to_services, *to_internet]))
         }
 
@@ -214,7 +213,7 @@ class ExistingNetwork(Component):
         return self.subnets[role].cidr_block
 
 
-AnyNetwork: TypeAlias = Network | ExistingNetwork
+type AnyNetwork = Network | ExistingNetwork
 
 
 def find_services(scope: Construct) -> DataOciCoreServicesServicesOutputReference:

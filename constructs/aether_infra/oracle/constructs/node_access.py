@@ -1,7 +1,5 @@
 """The load balancers and health checks of a cluster on compute instances."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The dynamic group of a cluster's compute instances."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cdktf import TerraformDataSource, TerraformLocal, TerraformResourceLifecycle

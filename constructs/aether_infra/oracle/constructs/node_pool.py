@@ -1,7 +1,5 @@
 """The node pools of an OKE cluster."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Sequence
 from typing import Any, Final

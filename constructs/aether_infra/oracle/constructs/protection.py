@@ -1,7 +1,5 @@
 """Guards against changes that a cluster on Oracle Cloud cannot survive."""
 
-from __future__ import annotations
-
 from constructs import Construct
 
 from aether_infra.oracle.config import attachment_type

@@ -1,7 +1,5 @@
 """Container image repositories."""
 
-from __future__ import annotations
-
 import re
 from typing import Final, Unpack
 

@@ -1,9 +1,7 @@
 """Network security groups."""
 
-from __future__ import annotations
-
 from collections import Counter
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal
 
 from cdktf import Annotations, ITerraformIterator, TerraformResourceLifecycle, Token
 from constructs import Construct
@@ -20,7 +18,7 @@ from aether_infra.terraform.argument_checks import find_references, iterate_list
 from aether_infra.terraform.moves import original_node
 from aether_infra.terraform.replacement import defer_deletion
 
-Ports: TypeAlias = int | tuple[int, int] | None
+type Ports = int | tuple[int, int] | None
 PROTOCOLS: Final = {"all": "all", "icmp": "1", "tcp": "6", "udp": "17"}
 """Maps protocol names to IANA numbers."""
 RULES_QUOTA: Final = 120

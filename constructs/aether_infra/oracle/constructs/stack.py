@@ -1,7 +1,5 @@
 """The stack that `[cloud.oracle]` describes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from typing import cast

@@ -1,7 +1,5 @@
 """Free-form tags. The oci provider has no default tags."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

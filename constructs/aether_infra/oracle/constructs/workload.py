@@ -1,7 +1,5 @@
 """The nodes in the OKE cluster that `[cloud.oracle]` describes."""
 
-from __future__ import annotations
-
 from typing import Final, cast
 
 from cdktf import Fn

@@ -1,7 +1,5 @@
 """Access to clusters on Oracle Cloud, through the OCI CLI. The instances have no remote shell."""
 
-from __future__ import annotations
-
 import base64
 import json
 import tempfile
@@ -11,7 +9,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from attrs import field, frozen
 
@@ -56,7 +54,6 @@ CHANGING: Final = ("PROVISIONING", "TERMINATING")
 SSH_RETRY_SECONDS = 10
 """A Bastion session can reject its key for a few seconds after it is reported as ready. Source:
 https://github.com/oracle-devrel/technology-engineering/pull/842"""
-T = TypeVar("T")
 
 
 def create_access(cluster: DeployedCluster) -> ClusterAccess:
@@ -108,7 +105,7 @@ def _write_kubeconfig(cluster: DeployedCluster, oci: Executable, file: str) -> N
     oci.run(f"ce cluster create-kubeconfig --cluster-id {found['id']} {options} --file", file)
 
 
-def _list_resources(
+def _list_resources[T](
     cluster: DeployedCluster, oci: Executable, type_: type[list[T]], resource: str
 ) -> list[T]:
     """List resources in the cluster's compartment."""

@@ -1,7 +1,5 @@
 """Preflight checks for Oracle Cloud."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from functools import partial

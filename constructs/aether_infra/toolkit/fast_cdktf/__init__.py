@@ -7,8 +7,6 @@ load that code on demand. An optimization belongs here only if its gain is measu
 Set `AETHER_STOCK_BINDINGS=1` to disable all of them.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Sequence
@@ -60,6 +58,6 @@ def _prepare_jsii() -> type[SourceFileLoader]:
         if "constructs._jsii" not in sys.modules and "JSII_RUNTIME" not in os.environ:
             import_module(f"{__name__}.kernel")
         loader: type[SourceFileLoader] = import_module(f"{__name__}.bindings").BindingsLoader
-    except (ImportError, AttributeError):  # jsii is missing, or its private names have changed
+    except ImportError, AttributeError:  # jsii is missing, or its private names have changed
         return SourceFileLoader
     return loader

@@ -17,7 +17,7 @@ from importlib.machinery import SourceFileLoader
 from importlib.util import source_hash
 from pathlib import Path
 from types import CodeType, ModuleType
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from jsii import _reference_map
 from jsii._reference_map import _try_import_type_module
@@ -48,7 +48,7 @@ UNNEEDED: Final = (
 """Prefixes of statements to skip."""
 VERSION: Final = source_hash(Path(__file__).read_bytes()).hex()
 
-Outline: TypeAlias = tuple[CodeType, dict[str, tuple[int, int]], dict[str, str], frozenset[str]]
+type Outline = tuple[CodeType, dict[str, tuple[int, int]], dict[str, str], frozenset[str]]
 """A module's code without its classes, the source range of each class, class names by jsii name, and submodules."""
 
 _owners: dict[str, tuple[ModuleType, str]] = {}
@@ -105,12 +105,11 @@ class BindingsLoader(SourceFileLoader):
 
     def _compile_class(self, start: int, end: int) -> CodeType:
         source = re.sub(TYPE_CHECKS, self._inline_type_checks, self._source[start:end])
-        if sys.version_info >= (3, 14):
-            source = re.sub(SIGNATURE, lambda found: re.sub(TYPE_NAME, self._enclose_class, found[0]), source)
+        source = re.sub(SIGNATURE, lambda found: re.sub(TYPE_NAME, self._enclose_class, found[0]), source)
         return self._compile("\n" * self._source.count("\n", 0, start) + source)
 
     def _enclose_class(self, name: re.Match[str]) -> str:
-        """Make `get_type_hints` evaluate a class's name. Python 3.14 looks up a bare name without `_Builtins`."""
+        """Make `get_type_hints` evaluate a class's name. Python looks up a bare name without `_Builtins`."""
         return f'"({name[2]})"' if name[2] in self._classes else name[0]
 
     def _inline_type_checks(self, checks: re.Match[str]) -> str:

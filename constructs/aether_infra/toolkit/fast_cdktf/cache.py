@@ -1,25 +1,21 @@
 """Caches code compiled from installed packages. Stacks are never cached."""
 
-from __future__ import annotations
-
 import marshal
 import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
 from importlib.util import source_hash
-from typing import Final, TypeVar, cast
+from typing import Final, cast
 
 from aether_infra.config.home import find_cache_directory
-
-T = TypeVar("T")
 
 DIRECTORY: Final = find_cache_directory()
 HASH_BYTES: Final = 8
 MAX_AGE_SECONDS: Final = 30 * 24 * 3600
 
 
-def load_or_compute(key: str, compute: Callable[[], T]) -> T:
+def load_or_compute[T](key: str, compute: Callable[[], T]) -> T:
     """Read a cached value, or compute and store it if it is missing or corrupt.
 
     `key` must include all inputs except the Python version, and `marshal` must support the value's type.

@@ -4,8 +4,6 @@ Each request and response is one line of JSON. jsii converts both with cattrs, w
 respond, so the common requests are converted here.
 """
 
-from __future__ import annotations
-
 import atexit
 import json
 import os
