@@ -16,7 +16,7 @@ from rig.overload_loads import FLOODS, HEALTHY, INLINE, NEED_CAPACITY, POOL, POO
 
 OURS, CONTROL = "ours", "control"
 PARTS = ("cold", "loads", "trivial", "changes", "control-floods")
-WARM_UP_SECONDS = 80
+WARM_UP_SECONDS = 120
 PAIRS = 8
 SAMPLE_SECONDS = 5
 CHANGE_FACTOR = 8

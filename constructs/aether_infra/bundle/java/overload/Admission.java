@@ -88,7 +88,9 @@ public final class Admission {
                 warmAt = now + WARM_UP;
             }
             ticket.route.finish(ticket, isSuccess, now);
-            advance(now);
+            if (hasWaiting()) {
+                advance(now);
+            }
         }
     }
 

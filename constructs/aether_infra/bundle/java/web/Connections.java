@@ -38,7 +38,9 @@ public final class Connections {
         }
         // Each handler sees the responses of the later handlers, including the aggregator's rejection of a large body.
         pipeline.addBefore(aggregator.name(), "pipelining", new Pipelining());
-        pipeline.addBefore(aggregator.name(), "cors", new CorsHeaders());
+        if (Cors.isEnabled()) {
+            pipeline.addBefore(aggregator.name(), "cors", new CorsHeaders());
+        }
         pipeline.addBefore(aggregator.name(), "counts", new RequestCounts());
         if (Deadlines.TIMEOUT_SECONDS > 0) {
             pipeline.addFirst("idle", new Deadlines.Idle());

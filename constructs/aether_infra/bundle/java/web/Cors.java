@@ -16,6 +16,10 @@ final class Cors {
         .filter(each -> !each.isEmpty())
         .toList();
 
+    static boolean isEnabled() {
+        return !ORIGINS.isEmpty();
+    }
+
     static boolean isAllowedPreflight(RequestContext request) {
         return request.method().name().equals("OPTIONS")
             && !request.headers().getAll(REQUEST_METHOD).isEmpty()
@@ -32,7 +36,7 @@ final class Cors {
 
     /** The origin is null if the request has none. A response whose router has set the allowed origin stays unchanged. */
     static void addHeaders(String origin, HttpHeaders response) {
-        if (ORIGINS.isEmpty() || response.contains(ALLOW_ORIGIN)) {
+        if (response.contains(ALLOW_ORIGIN)) {
             return;
         }
         // Without this header, a cache would serve the response for one origin to all origins.

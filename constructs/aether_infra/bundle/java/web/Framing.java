@@ -115,10 +115,14 @@ final class Framing extends ChannelDuplexHandler {
 
     private static boolean mustBeLast(HttpRequest request) {
         HttpHeaders headers = request.headers();
+        for (String name : AMBIGUOUS_HEADERS) {
+            if (headers.contains(name)) {
+                return true;
+            }
+        }
         return request.decoderResult().cause() != null
             || !request.protocolVersion().equals(HttpVersion.HTTP_1_1)
-            || !HttpUtil.isKeepAlive(request)
-            || AMBIGUOUS_HEADERS.stream().anyMatch(headers::contains);
+            || !HttpUtil.isKeepAlive(request);
     }
 
     /** Detects spaces and control characters before a request, which Netty 4.2.9 skips silently. HTTP allows only empty lines. */

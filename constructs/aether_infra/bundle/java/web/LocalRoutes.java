@@ -6,12 +6,15 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.SequencedMap;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Collectors;
 import org.pragmatica.aether.artifact.Artifact;
+import org.pragmatica.aether.http.HttpRoutePublisher.LocalRouteInfo;
 import org.pragmatica.aether.http.HttpRoutePublisherImpl;
 import org.pragmatica.aether.http.adapter.ErrorMapper;
 import org.pragmatica.aether.http.adapter.SliceRouter;
 import org.pragmatica.aether.http.adapter.SliceRouterFactory;
+import org.pragmatica.lang.Option;
 import org.pragmatica.lang.Promise;
 import repairs.web.Endpoint.Selection;
 
@@ -24,6 +27,8 @@ public final class LocalRoutes {
     private static final SequencedMap<Object, List<? extends Endpoint>> SLICES = new LinkedHashMap<>();
     /** The routes for each HTTP method, highest precedence first. */
     private static volatile Map<String, List<Endpoint>> endpoints = Map.of();
+    /** The slice and the method of each route that has had a request. Aether would parse them from text each time. */
+    static final Map<LocalRouteInfo, Option<?>> METRICS = new ConcurrentHashMap<>();
 
     public static Promise<?> publish(HttpRoutePublisherImpl publisher, Artifact artifact, SliceRouterFactory<?> factory, Object slice) {
         Promise<?> published = publisher.publishViaSliceRouterFactory(artifact, factory, slice);
@@ -79,5 +84,6 @@ public final class LocalRoutes {
         SLICES.sequencedValues().reversed().forEach(all::addAll);
         all.sort(PRECEDENCE);
         endpoints = all.stream().collect(Collectors.groupingBy(each -> each.info().httpMethod()));
+        METRICS.clear();
     }
 }

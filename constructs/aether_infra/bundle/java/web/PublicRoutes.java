@@ -12,7 +12,12 @@ final class PublicRoutes {
         .toList();
 
     static boolean contains(String method, List<String> template) {
-        return ENTRIES.stream().anyMatch(each -> each.covers(method, template));
+        for (Entry each : ENTRIES) {
+            if (each.covers(method, template)) {
+                return true;
+            }
+        }
+        return false;
     }
 
     private record Entry(String method, List<String> segments, boolean isPrefix) {

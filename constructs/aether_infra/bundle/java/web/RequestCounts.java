@@ -11,7 +11,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
-import java.util.Set;
+import java.util.List;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.concurrent.locks.LockSupport;
 
@@ -23,7 +23,7 @@ import java.util.concurrent.locks.LockSupport;
 final class RequestCounts extends ChannelDuplexHandler {
     private static final Path FILE = Connections.SUPERVISOR_FILES.resolve("request-counts");
     private static final long INTERVAL_NANOS = 1_000_000_000;
-    private static final Set<String> HEALTH_CHECKS = Set.of("/health", "/health/");
+    private static final List<String> HEALTH_CHECKS = List.of("/health", "/health/");
     private static final int SERVER_ERROR = 500;
     private static final LongAdder RESPONSES = new LongAdder();
     private static final LongAdder ERRORS = new LongAdder();
@@ -48,20 +48,24 @@ final class RequestCounts extends ChannelDuplexHandler {
     @Override
     public void write(ChannelHandlerContext context, Object message, ChannelPromise written) {
         if (message instanceof HttpResponse response && Responses.isFinal(response)) {
+            boolean hasFailed = response.status().code() >= SERVER_ERROR;
+            boolean isShed = hasFailed && response.headers().contains(Shedding.HEADER);
+            if (isShed) {
+                response.headers().remove(Shedding.HEADER);
+            }
             if (!isHealthCheck) {
-                count(response);
+                count(hasFailed, isShed);
             }
             isHealthCheck = false;
-            response.headers().remove(Shedding.HEADER);
         }
         context.write(message, written);
     }
 
-    private static void count(HttpResponse response) {
+    private static void count(boolean hasFailed, boolean isShed) {
         RESPONSES.increment();
-        if (response.headers().contains(Shedding.HEADER)) {
+        if (isShed) {
             SHED.increment();
-        } else if (response.status().code() >= SERVER_ERROR) {
+        } else if (hasFailed) {
             ERRORS.increment();
         }
     }

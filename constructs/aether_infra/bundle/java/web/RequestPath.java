@@ -37,6 +37,9 @@ record RequestPath(String text, List<String> segments) {
     }
 
     static boolean isDecodable(String uri) {
+        if (uri.indexOf('%') < 0) {
+            return true;
+        }
         try {
             var decoder = new QueryStringDecoder(uri);
             decoder.path();

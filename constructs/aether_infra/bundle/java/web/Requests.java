@@ -92,7 +92,7 @@ public final class Requests {
 
     /** Returns the slice and the method under which Aether counts the request. */
     public static Option<?> findMetrics(AppHttpServerImpl server, String method, String path) {
-        return server.toResolvedRoute(ROUTING.get().selection().endpoint().info());
+        return LocalRoutes.METRICS.computeIfAbsent(ROUTING.get().selection().endpoint().info(), server::toResolvedRoute);
     }
 
     /** A public route must also be in `public_routes`, because the SDK marks a route as public if routes.toml sets no policy. */

@@ -10,7 +10,11 @@ public final class Statuses {
     private static final ScopedValue<Integer> CHOSEN = ScopedValue.newInstance();
 
     public static void send(AppHttpServerImpl server, ResponseWriter response, HttpResponseData data, String id) {
-        ScopedValue.where(CHOSEN, makeValid(data.statusCode())).run(() -> server.sendResponse(response, data, id));
+        if (data.statusCode() == 200) {
+            server.sendResponse(response, data, id);
+        } else {
+            ScopedValue.where(CHOSEN, makeValid(data.statusCode())).run(() -> server.sendResponse(response, data, id));
+        }
     }
 
     public static HttpResponseStatus toNetty(int code) {
