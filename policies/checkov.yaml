@@ -51,7 +51,6 @@ skip-check:
   - CKV_AZURE_233 # registries are zone-redundant without this argument, and changing it would replace them
 
   # Google Cloud
-  - CKV_GCP_12 # GKE Dataplane V2 always enforces network policies; checkov sees that only with a network_policy block
   - CKV_GCP_21 # the provider's default labels apply, which checkov does not see
   - CKV_GCP_62 # the VMs' bucket has only the bundle, which is no secret, so it needs no access logs
   - CKV_GCP_65 # needs your Google Workspace group

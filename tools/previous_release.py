@@ -53,6 +53,11 @@ def combine_trees(version: str, directory: Path) -> None:
     (directory / "constructs").symlink_to(ROOT / "constructs")
     # The helpers import private names, which are free to change. As copies, they read that version's manual.
     shutil.copytree(ROOT / "tests/support", directory / "tests/support", dirs_exist_ok=True)
+    for test in {directory / each.partition("::")[0] for each in RELEASES["previous"]["tests"]}:
+        text = test.read_text("utf-8")
+        for old, new in RELEASES["previous"]["renamed"].items():
+            text = text.replace(f"from {old} import", f"from {new} import")
+        test.write_text(text, "utf-8")
 
 
 def run_apps(directory: Path) -> Iterator[str]:

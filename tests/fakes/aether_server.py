@@ -5,6 +5,8 @@
 - `current_aether.py` is 1.0.0-rc4 and later.
 """
 
+from __future__ import annotations
+
 import io
 import json
 import threading
@@ -20,9 +22,9 @@ from urllib.request import BaseHandler, Request
 from urllib.response import addinfourl
 
 ROLES = ("VIEWER", "OPERATOR", "ADMIN")
-type Response = tuple[int, Any]
+Response = tuple[int, Any]
 """A status, and JSON or bytes."""
-type Handle = Callable[[str, str, str, bytes], Response]
+Handle = Callable[[str, str, str, bytes], Response]
 """Responds to a method, a path, an API key and a body."""
 
 

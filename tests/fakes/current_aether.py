@@ -15,6 +15,8 @@ it as one process of a cluster. Sources, in https://github.com/pragmaticalabs/pr
 A slice JAR with an entry `fail` cannot load; the entry's content is the cause.
 """
 
+from __future__ import annotations
+
 import hashlib
 import json
 import re

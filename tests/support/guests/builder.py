@@ -44,7 +44,7 @@ RUN echo 'deb [trusted=yes] {FILES}/srv/packages ./' >/etc/apt/sources.list
 
 FROM debian AS python
 COPY python /opt/python
-RUN ln -s /opt/python/bin/python /usr/bin/python
+ENV PATH=/opt/python/bin:$PATH
 ENV PIP_COMPILE=0 PIP_NO_INDEX=1 PIP_TRUSTED_HOST={Seed().address} PIP_FIND_LINKS={FILES}/share/wheels/
 
 FROM debian AS temurin
