@@ -1,5 +1,6 @@
 """File encodings and TOML syntax errors."""
 
+import sys
 import tomllib
 from pathlib import Path
 
@@ -80,9 +81,10 @@ def test_suggests_a_correction_for_common_mistakes(typed: str, message: str, val
     [
         ("[a]\nx = 1\nx = 2", "line 3 defines x a second time (remove one of them)"),
         ("[a.b]\n[a.b]", "line 2 defines the table [a.b] a second time (put all its keys under one header)"),
-        (
+        pytest.param(
             "x = { y = 1,\nz = 2 }",
             "line 1 has an unterminated inline table (write it on one line)",
+            marks=pytest.mark.xfail(sys.version_info >= (3, 15), reason="TOML 1.1 allows this"),
         ),
         ('x = """\na\nb', 'line 1 is not valid TOML, got "x = \\"\\"\\"" (unterminated string)'),
         ("x = 1,000", 'line 1 is not valid TOML, got "x = 1,000"'),

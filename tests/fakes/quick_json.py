@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 class _Settings:
     """The attributes of a default `json.JSONDecoder`."""
 
-    strict, object_hook, object_pairs_hook = True, None, None
+    strict, array_hook, object_hook, object_pairs_hook = True, None, None, None
     parse_constant, parse_float, parse_int = float, float, int
 
 
