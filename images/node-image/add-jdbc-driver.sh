@@ -25,7 +25,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 mvn --batch-mode --quiet --strict-checksums --update-snapshots --file "$(dirname "$0")/pom.xml" \
-    org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies \
+    org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies \
     -DincludeGroupIds=org.postgresql -DoutputDirectory="$work" ${JDBC_VERSION:+"-Djdbc.version=$JDBC_VERSION"}
 
 cd "$work"
