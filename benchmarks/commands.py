@@ -147,9 +147,14 @@ def main() -> None:
         projects = {size: Path(root, str(size)) for size in SIZES}
         for size, project in projects.items():
             write_project(project, size)
-        for name, command in COMMANDS.items():
+        for command in COMMANDS.values():
             time_command(command, projects[1])  # The first run fills the caches.
-            runs = [[time_command(command, each) for each in projects.values()] for _ in range(options.runs)]
+        # Each round runs every command, so that a change of the host's speed affects all of them.
+        rounds = [
+            [[time_command(command, each) for each in projects.values()] for command in COMMANDS.values()]
+            for _ in range(options.runs)
+        ]
+        for name, *runs in zip(COMMANDS, *rounds, strict=True):
             print_row(name, runs)
         if not options.skip_dev:
             runs = [[time_dev(each, size) for size, each in projects.items()] for _ in range(options.runs)]
