@@ -52,6 +52,7 @@ def send(node) -> Iterator[Send]:
             client.sendall(text.encode())
             return client
 
+        send(get("/health")).recv(1)  # The node writes its counts only after its first connection.
         yield send
 
 
@@ -163,7 +164,6 @@ def test_pipelined_requests_get_their_responses_in_order(send):
 
 
 def test_a_request_that_hangs_gets_504_and_then_frees_its_place(node, send):
-    assert read_response(send(get("/health"))).status == 200  # The first connection starts the counting.
     before = read_counts(node)
     assert read_response(send(get("/hello/error"))).status == 503
     hanging = send(get("/hello/never"))
