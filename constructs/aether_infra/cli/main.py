@@ -13,6 +13,7 @@ from aether_infra import __version__
 from aether_infra.config.problems import suggest
 from aether_infra.errors import AetherInfraError
 from aether_infra.messages.progress import report
+from aether_infra.toolkit.garbage_collection import collect_rarely
 
 COMMANDS = {
     "dev": "Run an application on this computer.",
@@ -172,6 +173,8 @@ def main() -> None:
     """Run the CLI and exit."""
     if isinstance(sys.stdout, io.TextIOWrapper):  # on Windows, pipes and files would get a legacy code page
         sys.stdout.reconfigure(encoding="utf-8", errors="backslashreplace")
+    if sys.argv[1:2] != ["serve"]:  # The runtime manager runs for months, with a memory limit.
+        collect_rarely()
     code = run()
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # A late Ctrl-C must not print a traceback.
     sys.exit(code)

@@ -160,6 +160,31 @@ def test_a_local_package_named_constructs_is_left_alone(run_python: Any, tmp_pat
     assert run_python("import aether_infra, constructs, sys; print('jsii' in sys.modules)") == "False\n"
 
 
+def test_the_next_request_reports_a_package_that_could_not_be_loaded(run_python: Any) -> None:
+    program = """
+import aether_infra, cdktf, jsii
+jsii.kernel.load("missing", "1.0.0", "missing/_jsii/missing.tgz")
+try:
+    cdktf.App(outdir="out")
+except RuntimeError as error:
+    print("missing.tgz" in str(error))
+print(cdktf.App(outdir="out").outdir)
+"""
+    assert run_python(program).split() == ["True", "out"]
+
+
+@pytest.mark.linux
+def test_a_forked_process_and_then_its_parent_can_use_the_toolkit(run_python: Any) -> None:
+    program = """
+import os, aether_infra, cdktf
+if child := os.fork():
+    os.waitpid(child, 0)
+print(cdktf.App(outdir="parent" if child else "child").outdir, flush=True)
+os._exit(0)
+"""
+    assert run_python(program).split() == ["child", "parent"]
+
+
 def test_node_exits_silently_if_python_dies() -> None:
     command = [sys.executable, "-c", "import os, aether_infra, cdktf_cdktf_provider_aws.vpc; os._exit(0)"]
     assert subprocess.run(command, capture_output=True, check=True, timeout=300).stderr == b""

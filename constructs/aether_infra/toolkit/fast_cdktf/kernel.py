@@ -1,7 +1,8 @@
 """Runs the jsii kernel in a single Node.js process. Importing this module makes jsii use it.
 
 Each request and response is one line of JSON. jsii converts both with cattrs, which takes longer than Node.js needs to
-respond, so the common requests are converted here.
+respond, so the common requests are converted here. Python does not wait for Node.js to start or to load a package, so
+it imports its own modules meanwhile. The next request then raises the error of a package that could not be loaded.
 """
 
 import atexit
@@ -28,6 +29,8 @@ NODE_OPTIONS: Final = (
 )
 LATE_OPTIMIZATION: Final = ("--invocation-count-for-maglev=10000", "--invocation-count-for-turbofan=60000")
 """By default, V8 optimizes functions that a synthesis hardly calls again. Other versions may reject these options."""
+LOAD_SECONDS: Final = 60
+"""How long a program that has only imported packages waits at its exit, while Node.js unpacks them into its cache."""
 PROGRAM: Final = Path(jsii.__file__).with_name("_embedded") / "jsii/lib__program.js"
 APIS: Final = {
     types.CreateRequest: "create",
@@ -86,14 +89,21 @@ class FastKernel(_NodeProcess):
         self._requests = cast("IO[bytes]", self._process.stdin)
         self._responses = cast("IO[bytes]", self._process.stdout)
         atexit.register(self.stop)
-        self._read()  # the handshake
+        self._unread = 1  # the handshake
+        if os.name == "posix":  # Otherwise both processes would wait for the same responses.
+            os.register_at_fork(before=self._catch_up)
 
     def send(self, request: Any, response_type: Any) -> Any:
         """Send a request, and return the response or a callback."""
+        # The archive of a zipped package is a temporary file, which jsii deletes when this method returns.
+        if type(request) is types.LoadRequest and Path(request.tarball).parent.name == "_jsii":
+            self._write(request)
+            self._unread += 1
+            return None  # jsii ignores this response
+        self._catch_up()
         if type(request) not in APIS and type(request) is not _CompleteRequest:
             return super().send(request, response_type)
-        self._requests.write(f"{_encode(request)}\n".encode())
-        self._requests.flush()
+        self._write(request)
         response = self._read()
         if callback := response.get("callback"):
             requests = {name: kind(**callback[name]) for name, kind in CALLBACKS.items() if name in callback}
@@ -101,6 +111,17 @@ class FastKernel(_NodeProcess):
         if response_type is types.CreateResponse:
             return types.CreateResponse(ref=response["ok"].ref)
         return response_type(**response["ok"])
+
+    def _catch_up(self) -> None:
+        """Read the responses for which nothing has waited yet."""
+        while self._unread:
+            self._unread -= 1
+            self._read()
+
+    def _write(self, request: Any) -> None:
+        with suppress(BrokenPipeError):  # `_read` reports why Node.js has exited
+            self._requests.write(f"{_encode(request)}\n".encode())
+            self._requests.flush()
 
     def _read(self) -> Any:
         line = self._responses.readline()
@@ -117,7 +138,7 @@ class FastKernel(_NodeProcess):
         atexit.unregister(self.stop)
         if hasattr(self, "_responses") and not self._responses.closed:
             with suppress(subprocess.TimeoutExpired, ValueError):  # it may still be indexing new packages
-                self._process.communicate(timeout=1)
+                self._process.communicate(timeout=LOAD_SECONDS if self._unread else 1)
 
 
 if PROGRAM.exists():  # jsii has no public hook for this

@@ -1,5 +1,7 @@
 "use strict";
 // Patches for jsii, the toolkit and the providers. None affects a stack. A patch that does not match is skipped.
+const fs = require("node:fs");
+
 const cache = require("./cache.cjs");
 
 const KERNEL = /\/lib__program\.js$/;
@@ -22,6 +24,18 @@ exports.PATCHES = [
     files: KERNEL,
     find: '"runtime-index-worker.js"',
     replace: '"lib__runtime-index-worker.js"',
+  },
+  {
+    why: "jsii formats the message of an assertion for each type, although the assertion holds",
+    files: KERNEL,
+    find: /(expected type information, got )\$\{.+?\}`/,
+    replace: "$1none`",
+  },
+  {
+    why: "jsii reads all definitions of a package's types, 35 MB for AWS, although it parses only a few",
+    files: KERNEL,
+    find: /\(0,\w+\.readFileSync\)(?=\([^;]+?readUInt32LE[^;]+?JSON\.parse\(\w+\.toString\("utf-8",\w+,\w+\))/,
+    replace: "helpers.readOnUse",
   },
   {
     why: "a provider's index loads a file for each of its resources",
@@ -61,6 +75,17 @@ exports.helpers = {
     new Proxy(files, {
       get: (_, name) => (typeof files[name] === "string" ? (files[name] = require(files[name])) : files[name]),
     }),
+
+  /** Stands in for the buffer with a file's content, and reads only the ranges that are converted to a string. */
+  readOnUse: (file) => ({
+    toString(encoding, start, end) {
+      const range = Buffer.alloc(end - start);
+      const descriptor = fs.openSync(file, "r");
+      fs.readSync(descriptor, range, 0, range.length, start);
+      fs.closeSync(descriptor);
+      return range.toString(encoding);
+    },
+  }),
 
   withFallback: (first, second) => (...rest) => {
     try {
