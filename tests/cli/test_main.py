@@ -6,10 +6,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-import click
 import pytest
 
-from aether_infra.cli.main import COMMANDS, REMOVED, cli, run
+from aether_infra.cli.main import COMMANDS, run
 from aether_infra.output.directory import LOCK
 
 HEAVY = {"boto3", "cdktf", "constructs", "fastapi", "jsii"}
@@ -32,17 +31,6 @@ def test_help_lists_every_command_without_heavy_imports() -> None:
     assert "\\b" not in "\n".join(help_)
     for name, summary in COMMANDS.items():
         assert any(line.split(maxsplit=1) == [name, summary] for line in help_)
-
-
-def test_removed_options_are_gone() -> None:
-    context = click.Context(cli)
-    for name in REMOVED:
-        command, _, option = name.partition(" ")
-        if option:
-            loaded = cli.get_command(context, command)  # type: ignore[attr-defined] # it is a group
-            assert not any(option in parameter.opts for parameter in loaded.params), name
-        else:
-            assert command not in COMMANDS
 
 
 def test_failure_to_write_is_one_message(

@@ -23,10 +23,9 @@ FILES = {
 }
 REJECTED = [
     ("validat", 2, 'unknown command validat: did you mean "validate"?'),
-    ("simulate", 2, "the command simulate was removed: `aether-infra serve --demo`"),
     ("apply", 2, "unknown command apply: run aether-infra deploy"),
     ("plan", 2, "unknown command plan: run aether-infra deploy --plan-only"),
-    ("synth --json", 2, "the option --json was removed: the command prints the directory"),
+    ("synth --json", 2, "No such option"),
     ("synth --clod aws", 2, "--cloud"),
     ("validate none.toml", 2, "error: none.toml: 1 problem\n  cannot be read: no such file or directory"),
     ("validate -c wrong.toml none.toml", 2, "none.toml: 1 problem"),

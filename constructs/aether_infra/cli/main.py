@@ -52,20 +52,6 @@ ALTERNATIVES = {
     "version": "run aether-infra --version",
 }
 """Commands that users know from similar tools, and what to use instead."""
-REMOVED = {
-    "simulate": "`aether-infra serve --demo` shows how workers scale with load",
-    "diagram --format": "the file extension of --output selects the format",
-    "diff --against": "pass the old configuration as an argument, or use --plan",
-    "doctor --no-credentials": "missing credentials are only a warning",
-    "doctor --offline": "doctor queries no cloud account unless you add --account",
-    "export --json": "the command prints the output directory",
-    "init --authorized-cidr": "use --admin-cidr CIDR",
-    "init --state": "use --set cloud.state.backend=BACKEND",
-    "init --state-setting": "use --set cloud.state.KEY=VALUE",
-    "serve --collect": "the manager always terminates VMs that no node uses",
-    "synth --json": "the command prints the directory of each stack",
-}
-"""Commands and options that were removed, and what to use instead."""
 INTERRUPTED = {
     "app": "`aether-infra status` shows which versions run. To continue, run the command again",
     "deploy": "The platform may finish what has begun. To continue, run the command again",
@@ -89,8 +75,6 @@ class Commands(click.Group):
         if cmd_name not in COMMANDS and ctx.resilient_parsing:  # for completion
             return None
         if cmd_name not in COMMANDS:
-            if cmd_name in REMOVED:
-                ctx.fail(f"the command {cmd_name} was removed: {REMOVED[cmd_name]}")
             hint = ALTERNATIVES.get(cmd_name) or suggest(cmd_name, list(COMMANDS))
             ctx.fail(f"unknown command {cmd_name}{hint and f': {hint}'}")
         command: click.Command = import_module(f"aether_infra.cli.{cmd_name.replace('-', '_')}").command
@@ -140,7 +124,7 @@ def run(arguments: Sequence[str] | None = None) -> int:
     try:
         return cli.main(arguments, prog_name="aether-infra", standalone_mode=False, color=color) or 0
     except click.ClickException as error:
-        _explain_removed_option(error).show()
+        error.show()
         return error.exit_code
     except click.Abort as error:
         report(_explain_abort(error, sys.argv[1:] if arguments is None else arguments))
@@ -152,14 +136,6 @@ def run(arguments: Sequence[str] | None = None) -> int:
         subject = f"{error.filename}: " if error.filename else ""
         report(f"error: {subject}{error.strerror or error}")
         return 1
-
-
-def _explain_removed_option(error: click.ClickException) -> click.ClickException:
-    if isinstance(error, click.NoSuchOption) and error.ctx:
-        option = error.option_name
-        if hint := REMOVED.get(f"{error.ctx.info_name} {option}"):
-            return click.UsageError(f"the option {option} was removed: {hint}", error.ctx)
-    return error
 
 
 def _explain_abort(error: click.Abort, arguments: Sequence[str]) -> str:
