@@ -33,7 +33,8 @@ def _warn_of_missing_schedules(settings: Mapping[str, str], jar: Slice) -> None:
 
 
 def _check_envelope(dialect: Dialect, jar: Slice) -> Iterator[Problem]:
-    if jar.envelope is None:  # nodes load a JAR that has no envelope version
+    # Every version of Aether loads a JAR that has no envelope version.
+    if jar.envelope is None:
         return
     reason = f"for Aether {dialect.name}: it has envelope version {jar.envelope}"
     if dialect.max_envelope and jar.envelope > dialect.max_envelope:

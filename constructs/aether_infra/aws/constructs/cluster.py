@@ -403,7 +403,8 @@ class AwsCluster(CloudCluster):
         group_id = Token.as_string(Fn.element(Fn.tolist(group_ids), 0)) if is_list else group_ids[0]
         name = label(self, group_id)
         if isinstance(target, Construct) and (stack := TerraformStack.of(target)) is not self._stack:
-            name = f"{label(self, stack.node.id)}.{name}"  # two stacks can use the same address
+            # Groups in two stacks can have the same address, so the name includes the stack.
+            name = f"{label(self, stack.node.id)}.{name}"
         return ExistingSecurityGroup(id=group_id, name=name)
 
     def _find_invalid_values(

@@ -154,7 +154,8 @@ def _measure_size(statements: Iterable[Statement], *, unknown_length: int) -> in
         for each in statement.conditions:
             fields.setdefault("Condition", {}).setdefault(each.test, {})[each.variable] = encode(each.values)
         encoded.append(fields)
-    if not encoded:  # Such a policy is not created.
+    # A policy without statements is not created, so it takes no space.
+    if not encoded:
         return 0
     return len(json.dumps({"Version": "2012-10-17", "Statement": encoded}, separators=(",", ":")))
 
@@ -401,7 +402,8 @@ class ServiceRole(Construct):
         _check_grant(actions, resources)
         arns = [arn for each in resources for arn in _find_arns(each)]
         if not self.node.try_find_child(id_ := stable_id(self, "grant", *actions, *resources)):
-            Construct(self, id_)  # records the call
+            # This empty construct marks the grant as made, so that a repeated call adds no statement.
+            Construct(self, id_)
             for group in _separate_unknown_lists(arns):
                 self._grants.append(Statement(f"Grant{len(self._grants) + 1}", actions, group))
         if "grants" in self._written:

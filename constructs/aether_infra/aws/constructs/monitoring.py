@@ -72,7 +72,8 @@ class Alarms(Component):
         topic_arn: str | None = None,
         **meta: Unpack[MetaArguments],
     ) -> None:
-        if default := access.default_alarms:  # both would manage alarms of the same names
+        # Remove the cluster's default alarms, because they have the same names as the new ones.
+        if default := access.default_alarms:
             default.node.scopes[-2].node.try_remove_child(default.node.id)
             access.default_alarms = None
         if TerraformStack.of(access) is TerraformStack.of(scope):

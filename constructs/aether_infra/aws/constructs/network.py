@@ -212,7 +212,8 @@ class Network(Component):
             subnet_ids=self.private_subnet_ids,
             security_group_ids=[security_group.id],
             lifecycle=TerraformResourceLifecycle(create_before_destroy=True),
-            depends_on=security_group.rules,  # hosts use it as soon as it exists
+            # Hosts use the endpoint as soon as it exists, so its security group must already admit them.
+            depends_on=security_group.rules,
             tags={"Name": f"{self.name}/{service}"},
         )
 

@@ -288,7 +288,7 @@ class AwsStack(InfrastructureStack[AwsConfig]):
             management_cidrs=aws.management_cidrs,
             kms_key_arn=aws.kms_key_arn,
             protect=self.protect,
-            alarms=False,  # the stack creates them, at its top level
+            alarms=False,  # The stack creates the alarms itself, at its top level.
         )
         if aws.shares_load_balancer:
             shared["allowed_cidrs"] = None  # The load balancer's owner controls access.
