@@ -71,12 +71,17 @@ def test_random_restarts(simulate, seed):
     simulate(seed, play)
 
 
-def test_status_quotes_the_cause_until_the_node_has_recovered(simulation):
+@pytest.mark.parametrize("reuses_version", [False, True])
+def test_status_quotes_the_cause_until_the_node_has_recovered(simulation, reuses_version):
     def list_causes() -> list[str]:
         problems = check_cluster(simulation.connect("node-1")).problems
         return [each for each in problems if SHOP in each and "failed" in each]
 
     scenario = Scenario(simulation, slices=1)
+    if reuses_version:  # With the repairs, the slice then has a suffix on the nodes.
+        scenario.current = build(SHOP, "1.1.0", 1, content="changed")
+        scenario.versions.append(scenario.current)
+        assert scenario.run(deploy(f"{SHOP}:1.1.0", scenario.current)) == "done"
     restart(simulation, "node-3", can_load=False)
     simulation.sleep(4)
     assert list_causes() == [f"{SHOP}-0:1.1.0 last failed on node-3: {LOGIN_FAILURE}"]

@@ -187,14 +187,17 @@ def test_a_problem_is_over_once_the_log_stops_repeating_it(age: int, code: int, 
     assert run(["status"]) == code
 
 
-@pytest.mark.parametrize(("instances", "code"), [(3, 0), (2, 1)])
+@pytest.mark.parametrize(
+    ("id_", "instances", "code"),
+    [("g:app:1", 3, 0), ("g:app:1-aether-infra-91f96fd2", 3, 0), ("g:app:1", 2, 1)],
+)
 def test_an_application_with_all_its_instances_waits_for_nothing(
-    instances: int, code: int, deployed: Deployment, capsys: Capture
+    id_: str, instances: int, code: int, deployed: Deployment, capsys: Capture
 ) -> None:
     deployed.servers.loaded["g:web:1"] = {"age": 9, "hangs": False, "count": instances}
     deployed.servers.config |= {
-        "aether-infra.desired": "1;current g:app:1 g:web:1 3 0 - g:web:1",
-        "aether-infra.stalled": "g:app:1 waits for Aether to reset it",
+        "aether-infra.desired": f"1;current {id_} g:web:1 3 0 - g:web:1",
+        "aether-infra.stalled": f"{id_} waits for Aether to reset it",
     }
     assert run(["status", "--url", deployed.url]) == code
     assert capsys.readouterr().err.count("waits for Aether") == code

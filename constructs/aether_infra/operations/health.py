@@ -204,15 +204,16 @@ def _add_problems(
 def _check_applications(
     api: ManagementApi, state: SharedState, nodes: Membership, health: ClusterHealth
 ) -> ClusterHealth:
-    desired = observed.describe(api, observed.read_desired(api, state), len(nodes.core))
+    record = observed.read_desired(api, state)
+    desired = observed.describe(api, record, len(nodes.core))
     summary = health.summary
     for application in desired:
         summary += f"\n  {application.name}: {', '.join(each.artifact for each in application.slices)}"
     # The leader's note can be out of date, or about bookkeeping that no client notices.
-    complete = {application.id for application in desired if application.complete}
+    complete = {record.current[application.name].id for application in desired if application.complete}
     stalled = {id_: reason for id_, reason in state.stalled.items() if id_ not in complete}
     problems = [*health.problems, *observed.find_problems(api, evolve(state, stalled=stalled), desired)]
-    problems += find_slice_failures(api, desired, nodes)
+    problems += find_slice_failures(api, record, desired, nodes)
     problems += _storage_problems(api, state, nodes)
     if problems and state.locks:
         problems.append("a deployment is in progress")

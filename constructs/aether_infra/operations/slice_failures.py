@@ -3,17 +3,21 @@
 from collections.abc import Iterator, Sequence
 
 from aether_infra.applications import responses
+from aether_infra.applications.desired import Record
 from aether_infra.applications.observed import Application
 from aether_infra.cluster.membership import Membership
+from aether_infra.cluster.protocol import strip_builds
 from aether_infra.remote.management_api import ManagementApi
 
 
 def find_slice_failures(
-    api: ManagementApi, desired: Sequence[Application], nodes: Membership
+    api: ManagementApi, record: Record, desired: Sequence[Application], nodes: Membership
 ) -> Iterator[str]:
     """Quote the last failure of each missing instance. Only Aether's events have the cause."""
+    # The events name a slice as the record does, with the suffix of a reused version number.
+    builds = {strip_builds(name): name for version in record.current.values() for name in version.slices}
     active = {
-        each.artifact: each.active
+        builds[each.artifact]: each.active
         for application in desired
         for each in application.slices
         if not each.complete
@@ -26,4 +30,4 @@ def find_slice_failures(
         # A node that is away may have recovered from its failure long ago.
         has_recovered = node not in nodes.connected and activated.get((artifact, node))
         if artifact in active and node not in active[artifact] and not has_recovered:
-            yield f"{artifact} last failed on {node}: {cause}"
+            yield strip_builds(f"{artifact} last failed on {node}: {cause}")
