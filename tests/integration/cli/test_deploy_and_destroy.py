@@ -327,10 +327,8 @@ def test_deploy_and_destroy_on_kubernetes(project: Project, tmp_path: Path) -> N
             (project.directory / "cdktf.out/stacks/kubernetes-workload/cdk.tf.json").read_bytes()
         )
         # No pod becomes ready, because the control plane has no nodes.
-        types = ("kubernetes_stateful_set_v1", "kubernetes_deployment_v1")
-        resources = {
-            each: {name: {"wait_for_rollout": False} for name in stack["resource"][each]} for each in types
-        }
+        kind = "kubernetes_stateful_set_v1"
+        resources = {kind: {name: {"wait_for_rollout": False} for name in stack["resource"][kind]}}
         provider = {"kubernetes": {"source": "hashicorp/kubernetes", "version": "2.38.0"}}
         project.override(
             "kubernetes-workload", {"resource": resources, "terraform": {"required_providers": provider}}
