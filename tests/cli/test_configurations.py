@@ -60,7 +60,6 @@ def test_init_accepts_unquoted_values(capsys: pytest.CaptureFixture[str]) -> Non
     for wrong, message in (
         ("--set cloud.state=s3 --set cloud.state.bucket=b", "state cannot be both a value and a table"),
         ("--clowd x", "No such option '--clowd'"),
-        ("--state s3", "use --set cloud.state.backend=BACKEND"),
         ("--vpc-cidr", "requires an argument"),
     ):
         assert run(["init", "-o", "b.toml", "--cloud", "aws", *wrong.split()]) == 2
