@@ -178,6 +178,19 @@ def test_the_review_calls_its_deletion_a_loss_that_terraform_rejects(changed: st
 
 
 @pytest.mark.further
+def test_terraform_rejects_a_switch_to_an_existing_security_group() -> None:
+    """Terraform could delete the rule that admits the nodes before the instance has its new group."""
+    network = (
+        'cloud.aws.allowed_cidrs = []\ncloud.aws.vpc_id = "vpc-01234567"\n'
+        'cloud.aws.private_subnet_ids = ["subnet-01234567", "subnet-01234568", "subnet-01234569"]\n'
+    )
+    findings = review(
+        network + CONFIG, f'{network}cloud.aws.database_security_group = "sg-01234567"\n{CONFIG}'
+    )
+    assert "cloud.protect covers aws_db_instance.database" in findings
+
+
+@pytest.mark.further
 def test_the_review_announces_a_restart_of_the_database() -> None:
     [finding] = review(CONFIG, f'{CONFIG}instance_class = "db.m7g.large"').splitlines()
     assert finding.startswith("note:")

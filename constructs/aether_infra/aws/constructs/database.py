@@ -148,7 +148,7 @@ class Database(Component):
         )
         self.instance.add_override("password_wo", password.value)
         self.instance.add_override("password_wo_version", password.revision)
-        add_protection(self.instance, protect=protect)
+        add_protection(self.instance, protect=protect, pinned=security_group)
         self.host = self.instance.address
         self._finish(network=network)
 
