@@ -37,11 +37,15 @@ SUBJECTS = {
 
 
 def render(example: Example, values: Values) -> dict[str, Any]:
-    """The stacks without their summaries, which record a key even if it has no effect."""
-    return {
-        name: stack | {"output": {key: each for key, each in stack["output"].items() if not is_summary(key)}}
-        for name, stack in example.render(values).items()
-    }
+    """The stacks without the parts that change even if a key has no effect on the cluster."""
+    return {name: omit_records(stack) for name, stack in example.render(values).items()}
+
+
+def omit_records(stack: dict[str, Any]) -> dict[str, Any]:
+    """Omit the summaries, and the check that asks an upgraded cluster to set each key whose default has changed."""
+    outputs = {key: each for key, each in stack["output"].items() if not is_summary(key)}
+    helpers = {key: each for key, each in stack["resource"]["terraform_data"].items() if key != "state-owner"}
+    return stack | {"output": outputs, "resource": stack["resource"] | {"terraform_data": helpers}}
 
 
 def list_changed_keys(edit: Edit) -> list[str]:

@@ -22,7 +22,7 @@ PARTS = (
         terraform_data aws_lambda_\w+ aws_flow_log aws_cloudwatch\w* aws_ecr_lifecycle\w* aws_iam\w* aws_ssm_\w+
         aws_ec2_tag aws_ecs_task_def\w* aws_ecs_cluster_cap\w* aws_appauto\w* aws_autoscaling_(?:policy|attach)\w*
         aws_launch_template aws_network_interface aws_acm_certificate_validation
-        aws_secretsmanager\w* aws_s3_bucket_\w+ aws_efs_(?:backup|access|file_system_policy)\w*
+        aws_db_subnet_group aws_secretsmanager\w* aws_s3_bucket_\w+ aws_efs_(?:backup|access|file_system_policy)\w*
         aws_eks_(?:access|addon|pod)\w* aws_service_discovery_\w+ aws_lb_target_group_attachment aws_volume_att\w*
         \w+_monitor\w* \w+_logging\w* google_(?:project|secret|storage|service_account)\w*
         google_compute_per_instance\w*
@@ -44,6 +44,7 @@ PARTS = (
     (VITAL, "node pool", r"\w+_node_(?:group|pool)"),
     (VITAL, "data volumes", r"""aws_ebs_volume azurerm_managed_disk google_compute_disk digitalocean_volume
         oci_core_volume kubernetes_persistent\w*"""),
+    (VITAL, "database", r"aws_db_instance"),
     (VITAL, "file system", r"aws_efs_file_system aws_efs_mount_target"),
     (VITAL, "namespace with its volumes", r"kubernetes_namespace_v1"),
     (VITAL, "registry", r"""aws_ecr_rep\w* azurerm_container_reg\w* google_artifact\w+repository
