@@ -54,8 +54,8 @@ def try_cli(
     return done
 
 
-def deploy_with_cli(node: Node, files: Sequence[Path]) -> None:
-    try_cli(node, "app", "deploy", *files, "--timeout", "300").check_returncode()
+def deploy_with_cli(node: Node, files: Sequence[Path], *options: str) -> None:
+    try_cli(node, "app", "deploy", *files, *options, "--timeout", "300").check_returncode()
 
 
 class RealCluster(Cluster):
@@ -68,7 +68,8 @@ class RealCluster(Cluster):
         """Deploy a new build of the probe with `aether-infra app deploy`."""
         self.build = f"build {time.monotonic():.0f}"
         files = build_probe(self.build, self.options.logs, self.options.java, self.options.jar)
-        deploy_with_cli(through or self.nodes[0], files)
+        # Aether discards the path parameter of a POST, which the probe does not read.
+        deploy_with_cli(through or self.nodes[0], files, "--allow-defects")
         log(f"{self.build} deployed")
 
     def update(self) -> None:
