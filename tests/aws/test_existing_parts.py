@@ -430,6 +430,10 @@ def test_the_command_needs_fargate(config: str, tmp_path: Path, capsys: pytest.C
             with_keys("load_balancer_security_group"),
             "load_balancer_security_group: needs a rule for a security group that has no ID",
         ),
+        (
+            with_keys() + 'database_security_group = "sg-0123456789abcdef0"\n[cloud.aws.database]',
+            "database_security_group: needs a rule for a security group that has no ID",
+        ),
         (with_keys("manager_task_role", config="[cloud.aws]\n"), "has no effect without the runtime manager"),
         (
             with_keys("file_system_security_group") + 'data = "ephemeral"',
@@ -444,7 +448,7 @@ def test_the_command_needs_fargate(config: str, tmp_path: Path, capsys: pytest.C
             "also set manager_execution_role and manager_task_role",
         ),
     ],
-    ids=["some groups", "no manager", "no file system", "no new role", "some roles"],
+    ids=["some groups", "database", "no manager", "no file system", "no new role", "some roles"],
 )
 def test_warnings(config: str, warning: str) -> None:
     [found] = find_warnings(config)

@@ -40,6 +40,7 @@ RESERVED_GROUP_RULES: Final = 10
 CONNECTED_GROUPS: Final = (
     ("security_group", "load_balancer_security_group"),
     ("security_group", "file_system_security_group"),
+    ("security_group", "database_security_group"),
     ("security_group", "manager_security_group"),
     ("manager_security_group", "manager_file_system_security_group"),
 )
