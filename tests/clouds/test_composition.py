@@ -61,8 +61,8 @@ def test_the_alias_reaches_every_resource_and_data_source(cloud: str, class_name
     providers = {address: block.get("provider") for address, block in blocks if "terraform_" not in address}
     for address, provider in providers.items():
         # Oracle only accepts IAM changes in the home region. That provider has the credentials of the given one.
-        is_home = address.startswith(
-            ("oci_identity_policy.", "oci_identity_dynamic_group.", "data.oci_identity_policies.")
+        is_home = re.match(
+            r"oci_identity_(policy|dynamic_group|tag|tag_namespace)\.|data\.oci_identity_policies", address
         )
         assert provider.startswith("oci.home") if is_home else provider == f"{name}.other", address
 

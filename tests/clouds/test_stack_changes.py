@@ -35,6 +35,8 @@ def add_two_clusters(stack: TeamStack, *, public: bool, protect: bool) -> None:
     """Add a protected cluster, and one with a manager that is protected on request."""
     parts = stack.add_parts("network")
     options: dict[str, Any] = {"public": public, "scaling": None, "kms_key_id": "ocid1.key.oc1..a"}
+    if public:
+        options["plain_http"] = True
     options = {name: value for name, value in options.items() if name in stack.parameters}
     nodes = stack.add_cluster("orders", protect=protect, **options, **parts)
     if "scaling" in options:

@@ -204,8 +204,7 @@ def test_one_line_adds_workers_that_start_in_their_own_role(synthesize: Any, nam
     text = example(name, STANDALONE)
     config = load_config_text(text)
     assert [section.max_nodes for section in config.sections.values()] == [10]
-    warned = [each.path for each in config.warnings if "worker" in str(each)]
-    assert warned == (["cloud.azure.min_nodes"] if name == "azure-vm" else [])
+    assert not [each for each in config.warnings if "worker" in str(each)]
     assert_only_workers_are_standalone(synthesize(text))
 
 

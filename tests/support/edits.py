@@ -141,6 +141,7 @@ CONTEXTS: Mapping[str, Values] = {
     "database_security_group": {"database.name": "shop"},
     "manage_dns": {"cloud.domain": "shop.example.com"},
     "min_nodes": {"cluster.nodes": 3, "max_nodes": 12},
+    "load_balancer_security_group": {"plain_http": True},
     "load_balancer_ip": {"allowed_cidrs": ["10.0.0.0/8"]},
     "allowed_prefix_list_ids": {"allowed_cidrs": []},
     "allowed_cidrs": {"plain_http": True},

@@ -88,7 +88,7 @@ class TeamStack(TerraformStack):
         return parts
 
     def add_cluster(self, name: str, **arguments: Any) -> Any:
-        if self.cloud == "kubernetes":
+        if self.cloud == "kubernetes" or self.cluster_class.__name__ == "GkeCluster":
             arguments["namespace"] = name
         return self.cluster_class(self, name, **{"image": IMAGE, "max_nodes": 5, **arguments})
 
@@ -128,6 +128,8 @@ def unknown_values(stack: TeamStack, _: TeamStack) -> None:
     }
     for name in filter(stack.parameters.__contains__, LISTS):
         arguments[name] = stack.add_variable(name, "list(string)").list_value
+    if "ssh_key_ids" in stack.parameters:  # On Droplets, a reference in `management_cidrs` opens only SSH.
+        arguments["ssh_key_ids"] = ["512189"]
     if "secrets" in stack.parameters:
         arguments["secrets"] = {"DB_PASSWORD": stack.add_variable("secret").string_value}
     stack.add_cluster("orders", **arguments, **stack.add_parts())
