@@ -36,7 +36,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any, Literal
 
-sys.path += [str(Path(__file__).parents[2] / name) for name in ("fakes", "support")]
+sys.path += [str(Path(__file__).parents[2] / name) for name in ("fakes", "support", "../tools")]
 import containers
 import stacks
 from bundle_store import CREDENTIALS_ADDRESS, S3_ADDRESS, BundleStore
