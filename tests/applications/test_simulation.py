@@ -4,10 +4,11 @@ from collections import Counter
 from enum import Enum, auto
 
 import pytest
-from deployment_scenario import CLIENTS, SHOP, Scenario, build, deploy, write_files
+from deployment_scenario import CLIENTS, MAX_OUTAGE_SECONDS, SHOP, Scenario, build, deploy, write_files
 from faulty_aether import Behavior, Fault
 from simulation import Simulation
 
+from aether_infra.applications.lock import EXPIRY_SECONDS
 from aether_infra.applications.repository import checksum
 from aether_infra.applications.transaction import begin
 from aether_infra.cli.main import run
@@ -61,7 +62,9 @@ def play(simulation: Simulation) -> None:
     simulation.log.append(outcome)
     stop_first = stop_first or not cluster.runs_two_versions
     if outcome == "killed":
-        scenario.assert_converged_on(scenario.current, new)
+        # The CLI can be killed after it has waited for a version that hangs. The nodes then wait for its lock too.
+        limit = MAX_OUTAGE_SECONDS + (EXPIRY_SECONDS if stop_first and behavior is Behavior.HANGS else 0)
+        scenario.assert_converged_on(scenario.current, new, max_outage_seconds=limit)
     elif behavior in {Behavior.FAILS, Behavior.HANGS}:
         assert outcome.startswith("failed")
         scenario.assert_converged_on(scenario.current)

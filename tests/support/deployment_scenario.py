@@ -136,7 +136,7 @@ class Scenario:
         blueprint = Blueprint(f"{SHOP}:1.1.0", {}, {}).with_slices(dict.fromkeys(self.current, 3))
         self.cluster.publish(blueprint.files["META-INF/blueprint.toml"])
 
-    def assert_converged_on(self, *versions: Jars) -> None:
+    def assert_converged_on(self, *versions: Jars, max_outage_seconds: float = MAX_OUTAGE_SECONDS) -> None:
         """One of the versions serves, the record lists it, the nodes have its JARs, and `status` agrees."""
         simulation = self.simulation
         simulation.before_request = lambda *_: None
@@ -150,8 +150,8 @@ class Scenario:
         for artifact, entry in recorded.items():
             assert entry.sha1 in {"-", checksum(simulation.saved_jars[entry.stored])}
             assert original_jar(simulation.saved_jars[entry.stored]) == jars[strip_builds(artifact)]
-        assert simulation.outages[CLIENTS] <= MAX_OUTAGE_SECONDS
-        assert simulation.outages[SHOP] <= MAX_OUTAGE_SECONDS
+        assert simulation.outages[CLIENTS] <= max_outage_seconds
+        assert simulation.outages[SHOP] <= max_outage_seconds
         assert not simulation.outages[OTHER]
         api = simulation.connect(self.cluster.alive[-1])
         state = SharedState.read(api)
