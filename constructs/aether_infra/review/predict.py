@@ -24,7 +24,7 @@ from aether_infra.review.plan import (
     find_reachable,
 )
 from aether_infra.review.provider_facts import ArgumentChange, facts_of, find_removed
-from aether_infra.review.references import Reference, resolve
+from aether_infra.review.references import Reference, move_instances, resolve
 from aether_infra.review.synthesized_stack import Stack, list_arguments
 
 INDIRECT_ARGUMENT: Final = re.compile(
@@ -209,7 +209,7 @@ class Prediction:
         return arguments
 
     def _resolve_old(self, value: Any) -> Any:
-        return resolve(value, self._look_up_old)
+        return resolve(move_instances(value, self._moved), self._look_up_old)
 
     def _resolve_new(self, value: Any) -> Any:
         return resolve(value, self._look_up_new)

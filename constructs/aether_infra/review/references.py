@@ -1,7 +1,8 @@
 """Replaces the references in a stack's arguments with what is known about their values."""
 
+import json
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from attrs import frozen
@@ -17,6 +18,8 @@ HASHED_REFERENCE: Final = re.compile(rf"\$\{{sha256\(jsonencode\({REFERENCE.patt
 """A hash changes exactly when its value does, so the value stands for it."""
 WHOLE_DATA_SOURCE: Final = re.compile(r"(data\.[a-z0-9]+_\w+)\.[\w-]+(?![\w.-])")
 """A data source without an attribute, as with `count`. Its name, which a move changes, does not affect its result."""
+INSTANCE: Final = re.compile(r'(?<![\w.-])[a-z0-9]+_\w+\.[\w-]+(?=\[\\")')
+"""In JSON, the resource in a reference to an instance of `for_each`. `resolve` leaves such a reference as it is."""
 VARIABLE: Final = re.compile(r"(?<!\$)\$\{(?P<reference>var\.(?P<name>[\w-]+))}")
 CONDITION: Final = re.compile(r"\$\{(?:[\w.\[\]\"-]+ == [\w.\[\]\"-]+ \? [\w.\[\]\"-]+ : )+[\w.\[\]\"-]+\}")
 """A chain of conditional expressions that compare for equality."""
@@ -49,6 +52,13 @@ def resolve(value: Any, look_up: LookUp) -> Any:
     if isinstance(value, str) and "${" in value:
         return _resolve_template(value, look_up)
     return value
+
+
+def move_instances(value: Any, moved: Mapping[str, str]) -> Any:
+    """Give each reference to an instance of `for_each` the new address of its resource."""
+    if not moved:
+        return value
+    return json.loads(INSTANCE.sub(lambda match: moved.get(match[0], match[0]), json.dumps(value)))
 
 
 def _resolve_template(text: str, look_up: LookUp) -> Any:
