@@ -92,6 +92,24 @@ def test_random_scenario(simulate, seed):
     simulate(seed, play)
 
 
+def test_a_release_survives_a_repeated_write_that_undoes_its_announcement(simulation):
+    scenario = Scenario(simulation, slices=1)
+    undone = []
+
+    def undo_once(_method, path):
+        if path == "/api/blueprint/deploy" and not undone:
+            undone.append(scenario.cluster.config["aether-infra.applied"])
+            scenario.cluster.config["aether-infra.applied"] = "replacing -"
+
+    simulation.before_request = undo_once
+    new = build(SHOP, "2.0.0", 1)
+    scenario.versions.append(new)
+    assert scenario.run(deploy(f"{SHOP}:2.0.0", new)) == "done"
+    assert undone == [f"replacing {SHOP}:2.0.0 {SHOP}-0:2.0.0"]
+    scenario.assert_converged_on(new)
+    assert not simulation.outages[CLIENTS]
+
+
 def test_a_leader_that_dies_between_two_stages_causes_no_rollback(simulate):
     def check(simulation: Simulation) -> None:
         scenario, cluster = Scenario(simulation, slices=2), simulation.cluster

@@ -1,7 +1,7 @@
 """Send one blueprint to Aether, and follow what Aether does with it."""
 
 import time
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from http import HTTPStatus
 from typing import Final
 
@@ -22,6 +22,9 @@ RETRY_SECONDS: Final = 5
 PENDING_SECONDS: Final = 30
 """How long the leader may take to begin a migration."""
 MAX_REJECTIONS: Final = 3
+
+type BeforeRepeat = Callable[[], None] | None
+"""Restores what the leader needs to accept a blueprint, before the blueprint is sent again."""
 
 
 @frozen
@@ -45,9 +48,10 @@ def send_blueprint(api: ManagementApi, coordinates: str) -> None:
 class Attempt:
     """One attempt to make the slices of a step serve. The caller polls `send_if_due` and `serves`."""
 
-    def __init__(self, api: ManagementApi, step: Step) -> None:
+    def __init__(self, api: ManagementApi, step: Step, before_repeat: BeforeRepeat = None) -> None:
         self._api = api
         self._step = step
+        self._before_repeat = before_repeat
         self._failures = _NewFailures(api, step.slices)
         self.request_error = ""
         """The reason why the last request failed."""
@@ -65,6 +69,8 @@ class Attempt:
         """Send the blueprint, or repeat the request when due. A request that times out may still take effect."""
         if not self._is_due(now):
             return
+        if self._before_repeat and self._sent_at is not None:
+            self._before_repeat()
         self._sent_at = time.monotonic()
         try:
             send_blueprint(self._api.within(timeout_seconds), self._step.coordinates)

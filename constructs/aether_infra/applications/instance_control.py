@@ -13,7 +13,7 @@ from typing import Final
 from attrs import frozen
 
 from aether_infra.applications import repository, responses
-from aether_infra.applications.attempt import REPEAT_SECONDS, Attempt, Step, send_blueprint
+from aether_infra.applications.attempt import REPEAT_SECONDS, Attempt, BeforeRepeat, Step, send_blueprint
 from aether_infra.applications.desired import Version
 from aether_infra.applications.instances import read_instances
 from aether_infra.applications.jars import Blueprint, base_of
@@ -63,7 +63,9 @@ class SliceRollout:
     def _api(self) -> ManagementApi:
         return self._session.api
 
-    def start(self, steps: Sequence[Step], patience: float | None = None) -> None:
+    def start(
+        self, steps: Sequence[Step], patience: float | None = None, before_repeat: BeforeRepeat = None
+    ) -> None:
         """Return once every slice serves. Raises a CommandError if one fails, or the start exceeds `patience` seconds.
 
         While the application is down, all steps share `patience`. A late step still gets half of it, because a rollback
@@ -77,14 +79,16 @@ class SliceRollout:
             spent = 0.0
             if patience and self._session.is_down:
                 spent = min(self._session.seconds_led(started_at), patience / 2)
-            self.apply(step, patience, spent)
+            self.apply(step, patience, spent, before_repeat)
             if step is not steps[-1] and not has_lagged:
                 added = {name: step.slices[name] for name in step.added}
                 has_lagged = bool(self._wait_for_all(added, (), LAG_SECONDS))
 
-    def apply(self, step: Step, patience: float | None = None, spent: float = 0) -> None:
+    def apply(
+        self, step: Step, patience: float | None = None, spent: float = 0, before_repeat: BeforeRepeat = None
+    ) -> None:
         """Deploy one blueprint, and wait for its migrations and slices. Migrations do not count against `patience`."""
-        attempt = Attempt(self._api, step)
+        attempt = Attempt(self._api, step, before_repeat)
         clock = Patience(self._session)
         shown_at = time.monotonic()
         problem = shown = "no instance has started"

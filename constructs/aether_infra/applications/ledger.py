@@ -42,6 +42,10 @@ def _saved_generations(state: SharedState, nodes: Membership) -> list[int]:
     return [each.generation for node, each in state.reports.items() if node in nodes.connected_core]
 
 
+def _is_replacing(state: SharedState, version: Version) -> bool:
+    return state.applied.split()[:2] == [REPLACING, version.id]
+
+
 class Ledger:
     """The shared keys during one transaction.
 
@@ -71,7 +75,7 @@ class Ledger:
 
     def was_replacing(self, version: Version) -> bool:
         """Whether an earlier command was interrupted while it started a version."""
-        return self.state.applied.split()[:2] == [REPLACING, version.id]
+        return _is_replacing(self.state, version)
 
     def check_writable(self) -> None:
         """Raise a CommandError unless a quorum of the core nodes can save a change."""
@@ -95,6 +99,11 @@ class Ledger:
     def mark_replacing(self, version: Version) -> None:
         """Announce that the instances of an application may run JARs other than the recorded ones."""
         self._mark(" ".join([REPLACING, version.id, *version.slices]))
+
+    def renew_replacing(self, version: Version) -> None:
+        """Repeat `mark_replacing` if it was undone, because Aether can apply an earlier write a second time."""
+        if not _is_replacing(SharedState.read(self._session.api), version):
+            self.mark_replacing(version)
 
     def mark_unapplied(self) -> None:
         """Announce that instances may be missing or left over, but that none needs a restart."""
