@@ -175,6 +175,7 @@ COMPANIONS: Mapping[str, Values] = {
     'authorized_cidrs = ["198.51.100.0/25"]': {"endpoint_public": True},
     "endpoint_public = true": {"authorized_cidrs": ["198.51.100.0/24"]},
     "endpoint_public = false": {"authorized_cidrs": ABSENT},
+    'compute = "doks"': {"management_cidrs": ABSENT},  # On Droplets, a public range opens only SSH.
     'compute = "vm"': {"admin_ssh_public_key": VALUES["admin_ssh_public_key"][0], "ssh_key_ids": ["512189"]},
 }
 """Keys that must change together with a value of another key."""
