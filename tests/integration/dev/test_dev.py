@@ -469,7 +469,8 @@ def test_a_database_in_the_resources_of_a_blueprint_is_neither_used_nor_migrated
             for uses_database, cause in ((True, "not found: database"), (False, "Database type is required")):
                 query = {"sql": "SELECT 1", "parameters": [], "read": "int", "inTransaction": uses_database}
                 command = [*shlex.split(template), "--json", json.dumps(query)]
-                assert cause in subprocess.check_output(command, text=True, timeout=60)
+                with dev.expecting(cause):  # Only the log has the cause of a server error.
+                    assert json.loads(subprocess.check_output(command, timeout=60))["status"] == 500
             with dev.expecting("(?s)has migrations .* no such database.*still serves"):
                 build({"schema/V1__notes.sql": b"CREATE TABLE notes (note text);"})
         assert not select.select([database], [], [], 0)[0], "the node has connected"
