@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from http import HTTPStatus
 from pathlib import Path
 
+from attrs import evolve
 from local_cluster import OPERATOR_KEY, Cluster, Node, log, main, read_artifact
 from probe_slice import build_probe, change_version, pad_jar
 
@@ -100,13 +101,11 @@ class RealCluster(Cluster):
     def check_repairs(self) -> None:
         """The CLI must learn that every node has the repairs, and the size of its heap."""
         api = ManagementApi.connect(url_of(self.nodes[0]), OPERATOR_KEY)
-        report = JvmReport(Repairs.APPLIED, 256)
-        expected = [report] * len(self.nodes)
+        expected = [JvmReport(Repairs.APPLIED, 256)] * len(self.nodes)
 
         def have_all_reported() -> bool:
-            return [
-                *read_jvms(api, SharedState.read(api), read_membership(api)).confirmed.values()
-            ] == expected
+            reports = read_jvms(api, SharedState.read(api), read_membership(api)).confirmed.values()
+            return [evolve(each, used_mib=None) for each in reports] == expected
 
         self.wait_for("all nodes report the repairs", have_all_reported)
 
