@@ -176,6 +176,7 @@ COMPANIONS: Mapping[str, Values] = {
     "endpoint_public = true": {"authorized_cidrs": ["198.51.100.0/24"]},
     "endpoint_public = false": {"authorized_cidrs": ABSENT},
     'compute = "doks"': {"management_cidrs": ABSENT},  # On Droplets, a public range opens only SSH.
+    'compute = "oke"': {"management_cidrs": ABSENT},  # The certificate of the VMs does not apply to OKE.
     'compute = "vm"': {"admin_ssh_public_key": VALUES["admin_ssh_public_key"][0], "ssh_key_ids": ["512189"]},
 }
 """Keys that must change together with a value of another key."""

@@ -80,14 +80,18 @@ def clusters(google: str, tmp_path: Path) -> list[Path]:
 
 
 def upgrade(directory: Path, google: str) -> None:
-    """Apply this version, which may replace only the templates with the nodes' scripts."""
+    """Apply this version, which may replace only the nodes' templates, and delete the empty group of workers."""
     stack = point_at_fake(synthesized_stacks(CONFIG.format(directory.name))["gcp"], google)
     del stack["terraform"]["backend"]
     (directory / "main.tf.json").write_text(json.dumps(stack), "utf-8")
     write_bundle(directory, stack)
     output = terraform(directory, "apply", "-auto-approve", "-parallelism=32")
     deleted = {address.partition(".")[0] for address in DELETION.findall(output)}
-    assert deleted <= {"google_compute_instance_template", "terraform_data"}
+    assert deleted <= {
+        "google_compute_instance_template",
+        "google_compute_region_instance_group_manager",
+        "terraform_data",
+    }
 
 
 def read_bindings(google: str) -> list[Any]:
