@@ -83,6 +83,8 @@ class StateCluster(RealCluster):
             assert "stop all core nodes and then start them" in self.advice
             self.restart()
         self.wait_for("status is healthy", self.is_healthy)
+        # `status` ignores the report of a previous process, but the next `erase` would take it for a new one.
+        self.wait_for("reports withdrawn", lambda: "lost-state" not in str(read_keys(self.nodes[0])))
 
 
 if __name__ == "__main__":
