@@ -14,7 +14,8 @@ aether_infra_stored_bytes $(($3 * 1048576))"
 """
 CASES = {
     "uploads count before any collection": ("0 0 0, 15 0 100, 30 0 350", "64 168 416!"),
-    "the applications count beside the JARs": ("0 300 100, 15 300 132", "304 336"),
+    "the applications count beside the JARs": ("0 0 100, 120 300 100, 135 300 132", "168 304 336"),
+    "the buffers of a restore do not count": ("0 208 68, 200 208 68", "136 136"),
     "the buffers of an upload do not count": ("0 100 0, 15 420 32, 200 420 32", "104 136 136"),
     "a rise counts at once": ("0 100 0, 15 420 0", "104 424!"),
     "a fall counts only once it has lasted": ("0 420 0, 1 300 0, 299 300 0, 300 300 0", "424! 424! 424! 304"),

@@ -15,8 +15,9 @@ HEAP_STEP_MIB=8
 
 # Sets `rest_mib`, which rises at once but falls only later, so that a rejected release is not accepted a moment later.
 estimate_rest() { # live MiB, stored MiB, time
+    # A node that has restored its JARs before the first estimate has just had an upload too.
     if [ ! -e /tmp/heap-used ]; then
-        last_live_mib='' last_stored_mib=$2 settled_at=0 sampled_mib=0 rest_mib=0
+        last_live_mib='' last_stored_mib=0 settled_at=0 sampled_mib=0 rest_mib=0
     fi
     if [ "$2" != "$last_stored_mib" ]; then settled_at=$(($3 + HEAP_SETTLE_SECONDS)); fi
     if [ "$1" != "$last_live_mib" ] && [ "$3" -ge "$settled_at" ]; then sampled_mib=$(($1 - $2)); fi
