@@ -25,7 +25,9 @@ def respond(
 ) -> Response:
     """Handle a request, given as its method and the object's key."""
     method, key = request
-    name, region, _ = headers["Host"].split(".", 2)
+    name, _, region = headers["Host"].removesuffix(f".{DOMAIN}").rpartition(".")
+    if not name:  # The provider's SDK puts the bucket into the path when it asks for its location.
+        name, _, key = key.partition("/")
     if region not in REGIONS:
         return _error(400, "InvalidLocationConstraint")
     if not headers.get("Authorization") and not (key and method in {"GET", "HEAD"}):

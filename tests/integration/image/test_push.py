@@ -94,7 +94,9 @@ def test_the_first_push_creates_the_registry(
     drop_newer_arguments_of_module(module)
 
     guest = builder.guest
-    guest.run(f"echo {HTTPS_ADDRESS} {HOSTS[cloud]} >>/etc/hosts")
+    guest.run(
+        f"echo {HTTPS_ADDRESS} {HOSTS[cloud]} >>/etc/hosts; sleep 5"
+    )  # Docker caches the file this long.
     image_id = guest.run("tar -c /etc/hosts | docker import - my-node:1")
     if cloud == "oracle":  # in a terminal, the script asks for the password
         guest.run(f"{LOG_IN} {HOSTS[cloud]}")
