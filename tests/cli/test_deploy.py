@@ -496,9 +496,10 @@ def test_only_the_clusters_live_resources_are_found(case: str, deployed: Deploym
     assert list(map(str, found)) == expected
 
 
+@pytest.mark.parametrize("command", ["deploy --yes --allow-destructive", "destroy --confirm shop"])
 @pytest.mark.parametrize(("status", "code", "applies"), [("deleting", 0, 2), ("active", 1, 1)])
-def test_destroy_continues_once_digitalocean_has_deleted_the_autoscale_pool(
-    status: str, code: int, applies: int, project: Deployment, monkeypatch: pytest.MonkeyPatch
+def test_a_command_continues_once_digitalocean_has_deleted_the_autoscale_pool(
+    command, status, code, applies, project, monkeypatch
 ) -> None:
     monkeypatch.setattr("aether_infra.digitalocean.remote.preflight.POOL_PAUSE_SECONDS", 0)
     seed_states()
@@ -517,10 +518,14 @@ def test_destroy_continues_once_digitalocean_has_deleted_the_autoscale_pool(
     if status == "active":
         del answers["then"]
     cloud_cli.install(project.bin, json.loads((project.bin / "answers.json").read_bytes()) | answers)
-    assert run(["destroy", "--confirm", "shop"]) == code
-    destroy_plans = [each for each in project.calls("terraform plan") if "-destroy" in each["arguments"]]
-    assert len(destroy_plans) == applies
-    assert bool(terraform_cli.read_state(path)) == bool(code)
+    assert run(command.split()) == code
+    is_destroy = command.startswith("destroy")  # Its first apply disables the deletion protection.
+    assert (
+        steps(project, "terraform apply").count(f"terraform apply {INFRASTRUCTURE}") == applies + is_destroy
+    )
+    left = terraform_cli.read_state(path)
+    assert ("digitalocean_droplet_autoscale.a" in left) == bool(code)
+    assert (not left) == (is_destroy and not code)
 
 
 def test_destroy_deletes_the_managers_workers_without_a_quorum(project: Deployment) -> None:

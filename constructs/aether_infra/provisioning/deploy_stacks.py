@@ -1,6 +1,6 @@
 """Plans, reviews and applies the stacks of a verified target."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import ExitStack, suppress
 
 from attrs import frozen
@@ -133,7 +133,7 @@ class Deployment:
         """A workload is planned again, because it reads the infrastructure's outputs."""
         first, *workloads = self.target.stacks
         self._keep_validation_records(first, plans[first.name])
-        self._apply(first)
+        self._apply(first, plans[first.name])
         for stack in workloads:
             if stack.name not in plans:
                 self._check_not_deployed(stack)
@@ -149,24 +149,35 @@ class Deployment:
             if lock:
                 with suppress(AccessError):  # The lock warns by itself if it stays unreachable.
                     lock.renew()
-            self._apply(stack)
+            self._apply(stack, plan)
 
     def _keep_validation_records(self, stack: VerifiedStack, confirmed: Plan) -> None:
         """This changes the state, so it waits for the confirmation, and then needs a new plan."""
         records = {each.address: each.change.before for each in list_deleted_validation_records(confirmed)}
-        if not keep_validation_records(stack, records):
-            return
+        if keep_validation_records(stack, records):
+            self._plan_again(stack, confirmed, ignored=records)
+
+    def _plan_again(self, stack: VerifiedStack, confirmed: Plan, ignored: Collection[str] = ()) -> None:
+        """Ask again if the new plan has further changes, except at the ignored addresses."""
         plan = self._plan(stack)
         unconfirmed = [
-            each for each in _list_actions(plan) - _list_actions(confirmed) if each[0] not in records
+            each for each in _list_actions(plan) - _list_actions(confirmed) if each[0] not in ignored
         ]
         if plan.errored or unconfirmed:
             self._review({stack.name: plan})
             self.confirm("The plan has changed. Apply these changes?")
 
-    def _apply(self, stack: VerifiedStack) -> None:
+    def _apply(self, stack: VerifiedStack, plan: Plan) -> None:
+        """Apply the saved plan, and continue after a deletion that the provider has wrongly reported as failed."""
         with watch_nodes(self.target.section) as watch:
-            stack.apply(watch.refresh)
+            try:
+                stack.apply(watch.refresh)
+            except CommandError:
+                deleted = {each.address: each.change.before for each in plan.resource_changes if each.deletes}
+                if not stack.place.preflight.await_deletions(deleted):
+                    raise
+                self._plan_again(stack, plan)
+                stack.apply(watch.refresh)
 
     def _plan(self, stack: VerifiedStack) -> Plan:
         """Plan a stack, with what an interrupted deployment has left. Its own checks get `--allow-destructive`."""

@@ -249,7 +249,7 @@ class Preflight[Section: CloudSection]:
         return {}
 
     def await_deletions(self, state: Mapping[str, Any]) -> bool:  # noqa: ARG002 - for subclasses
-        """After a failed apply, wait for the deletions that the provider gave up on. Returns whether there were any."""
+        """Wait for those of these resources whose deletion the provider gave up on. Returns whether there were any."""
         return False
 
     def find_bastions(self, state: Mapping[str, Any]) -> Iterable[str]:  # noqa: ARG002 - for subclasses

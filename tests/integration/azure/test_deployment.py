@@ -18,9 +18,9 @@ import pytest
 from azure_api import BASTION_CIDR, AzureApi
 from azure_rules import RULES, find_all
 from cloud_proxy import Deployment, find_address, require, unprotected
-from destroy_command import destroy
 from next_release import next_release
 from real_terraform import terraform
+from stack_commands import destroy
 
 from aether_infra.bundle.archive import pack_bundle
 from configs import ROOT, configs_of, weekly_except

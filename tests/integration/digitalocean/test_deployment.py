@@ -1,5 +1,6 @@
 """Real Terraform with the real provider applies the DigitalOcean stacks to a fake of DigitalOcean's API."""
 
+import copy
 import json
 import re
 import subprocess
@@ -9,11 +10,11 @@ from typing import Any
 
 import httpx
 import pytest
-from bundle_asset import write_bundle
 from cloud_proxy import find_address
-from destroy_command import destroy
 from emulators import run_emulator
 from real_terraform import EXAMPLES, apply_stack, assert_unchanged, find_mirror, read_unprotected, terraform
+from stack_commands import deploy, destroy
+from synthesis import synthesized_stacks
 
 VERSION = "2.71.0"
 MANAGER = '\n[cloud.manager]\nenabled = true\nimage = "ghcr.io/acme/aether-manager:1.0.0"\n'
@@ -34,10 +35,15 @@ def set_conditions(digitalocean: str, **conditions: object) -> dict[str, list[st
     return {collection: names for collection, names in found.items() if any(names)}
 
 
+def point_at_fake(text: str, url: str) -> dict[str, Any]:
+    document = copy.deepcopy(synthesized_stacks(text)["digitalocean"])
+    del document["terraform"]["backend"]
+    document["provider"]["digitalocean"] = [{"token": "any", "api_endpoint": url}]
+    return document
+
+
 @pytest.fixture
-def apply(
-    synthesize: Any, digitalocean: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> Callable[[str], None]:
+def apply(digitalocean: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str], None]:
     """Apply a configuration."""
     mirror = find_mirror(f"digitalocean/digitalocean/{VERSION}")
     monkeypatch.setenv("HTTP_PROXY", digitalocean)  # each bucket has its own host name
@@ -47,11 +53,8 @@ def apply(
     monkeypatch.setenv("SPACES_SECRET_ACCESS_KEY", "any")
 
     def run(text: str) -> None:
-        document = json.loads(json.dumps(synthesize(text)["digitalocean"]))
-        document["provider"]["digitalocean"] = [{"token": "any", "api_endpoint": digitalocean}]
-        write_bundle(tmp_path, document)
         try:
-            apply_stack(tmp_path, document, mirror)
+            apply_stack(tmp_path, point_at_fake(text, digitalocean), mirror)
         except AssertionError:
             (tmp_path / "applied.json").unlink(missing_ok=True)  # a prediction needs a complete apply
             raise
@@ -94,6 +97,8 @@ def test_the_manager_starts_beside_the_workers_and_a_failure_has_a_way_back(
         apply(text)
     apply(f"{text}keep_autoscaler = true".replace("max_nodes = 8", "max_nodes = 6"))
     assert_unchanged(tmp_path)
+    with pytest.raises(AssertionError, match="unexpected state 'deleting'"):  # as in troubleshooting.md
+        apply(text)
     apply(text)
 
     fail_update(text)
@@ -135,11 +140,16 @@ def test_doks_can_be_created(apply: Callable[[str], None], digitalocean: str, tm
 
 
 @pytest.mark.weekly
-def test_the_pool_is_deleted_without_worker_settings(apply: Callable[[str], None], tmp_path: Path) -> None:
+def test_the_pool_is_deleted_without_worker_settings(apply, digitalocean, tmp_path) -> None:
     text = (EXAMPLES / "digitalocean-vm.toml").read_text("utf-8")
-    for keys in ("max_nodes = 10", ""):
-        apply(text + keys)
-        assert ("digitalocean_droplet_autoscale." in terraform(tmp_path, "state", "list")) == bool(keys)
+    apply(f"{text}max_nodes = 10")
+    assert "droplets/autoscale" in set_conditions(digitalocean)
+    with pytest.raises(
+        AssertionError, match="the plan was applied, but the cluster is unhealthy"
+    ):  # No node runs.
+        deploy(tmp_path, text)
+    assert "droplets/autoscale" not in set_conditions(digitalocean)
+    (tmp_path / "main.tf.json").write_text(json.dumps(point_at_fake(text, digitalocean)), "utf-8")
     assert_unchanged(tmp_path)
 
 

@@ -10,11 +10,11 @@ from typing import Any
 import httpx
 import pytest
 from bundle_asset import write_bundle
-from destroy_command import destroy
 from emulators import run_emulator
 from google_stack import point_at_fake
 from next_release import next_release
 from real_terraform import apply_stack, assert_unchanged, find_mirror, read_unprotected
+from stack_commands import destroy
 
 from aether_infra.bundle.archive import pack_bundle
 from configs import weekly_except

@@ -11,12 +11,12 @@ from typing import Any
 import httpx
 import pytest
 from bundle_asset import write_bundle
-from destroy_command import destroy
 from emulators import run_emulator
 from google_stack import point_at_fake
 from previous_release import NO_HISTORY, extract_release, has_release
 from real_plans import DELETION
 from real_terraform import TIMEOUT_SECONDS, apply_stack, assert_unchanged, find_mirror, terraform
+from stack_commands import destroy
 from synthesis import synthesized_stacks
 
 from configs import ROOT

@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 from cloud_proxy import Deployment, find_address, unprotected
-from destroy_command import destroy
 from next_release import next_release
 from oracle_api import OracleApi
 from real_terraform import terraform
+from stack_commands import destroy
 
 from aether_infra.bundle.archive import pack_bundle
 from configs import ROOT, configs_of, weekly_except

@@ -1,4 +1,4 @@
-"""Runs `aether-infra destroy` on a state that a test has created with plain Terraform."""
+"""Runs `aether-infra deploy` and `destroy` on a state that a test has created with plain Terraform."""
 
 import json
 import os
@@ -16,17 +16,28 @@ case $* in
 *structured-search*) echo '{{"data": {{"items": []}}}}' ;;
 projects*) echo '[{{"id": "first", "owner_uuid": "{TEAM}"}}]' ;;
 *droplet-autoscale*) echo 'Error: GET pool: 404 not found' >&2; exit 1 ;;
+*BatchMode*) echo 'ssh: connect to host: Connection refused' >&2; exit 255 ;;
 account* | bastion*) ;;
 *) echo '[]' ;;
 esac
 """
-"""Stands in for the clouds' CLIs, which cannot reach the fakes. The caller checks the fake for what remains."""
+"""Stands in for ssh and the clouds' CLIs, which cannot reach the fakes. The caller checks the fake for what remains."""
+
+
+def deploy(directory: Path, config: str) -> None:
+    _run(directory, config, "deploy", "--yes")
 
 
 def destroy(directory: Path, config: str) -> None:
-    """Destroy the stack in `directory`, with the providers and the state that it has there."""
+    [stack] = synthesized_stacks(config).values()
+    _run(directory, config, "destroy", "--confirm", stack["output"]["runtime"]["value"]["cluster_name"])
+    assert not json.loads((directory / "terraform.tfstate").read_text("utf-8"))["resources"]
+
+
+def _run(directory: Path, config: str, command: str, *options: str) -> None:
+    """Run a command for the stack in `directory`, with the providers and the state that it has there."""
     ((name, stack),) = synthesized_stacks(config).items()
-    project = directory / "project"
+    project = directory / command
     stack_directory = project / "cdktf.out/stacks" / name
     stack_directory.mkdir(parents=True)
     (project / "aether.toml").write_text(config, "utf-8")
@@ -36,7 +47,7 @@ def destroy(directory: Path, config: str) -> None:
     providers = {"required_providers": applied["terraform"]["required_providers"]}
     override = {"terraform": providers, "provider": applied["provider"]}
     (stack_directory / "override.tf.json").write_text(json.dumps(override), "utf-8")
-    for executable in ("az", "doctl", "gcloud", "oci"):
+    for executable in ("az", "doctl", "gcloud", "oci", "ssh"):
         (project / executable).write_text(EMPTY_ACCOUNT, "utf-8")
         (project / executable).chmod(0o755)
 
@@ -47,9 +58,8 @@ def destroy(directory: Path, config: str) -> None:
         "TF_CLI_ARGS_init": f"-plugin-dir={find_mirror('*')}",
         "TF_CLI_ARGS_apply": "-parallelism=32",
     }
-    cluster = stack["output"]["runtime"]["value"]["cluster_name"]
     done = subprocess.run(
-        [sys.executable, "-m", "aether_infra.cli", "destroy", "--confirm", cluster],
+        [sys.executable, "-m", "aether_infra.cli", command, *options],
         cwd=project,
         env=environment,
         capture_output=True,
@@ -57,5 +67,5 @@ def destroy(directory: Path, config: str) -> None:
         check=False,
         timeout=TIMEOUT_SECONDS,
     )
+    state.rename(directory / "terraform.tfstate")
     assert done.returncode == 0, done.stderr[-6000:]
-    assert not json.loads(state.read_text("utf-8"))["resources"]
