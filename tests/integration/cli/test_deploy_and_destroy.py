@@ -38,6 +38,7 @@ cluster.name = "shop"
 cloud.image = "{DEFAULT_IMAGE}"
 [cloud.aws]
 compute = "ec2"
+max_nodes = 10
 availability_zones = 2
 nat = "single"
 flow_logs = false
