@@ -31,20 +31,23 @@ class Clients:
             threading.Thread(target=repeat, args=[action, seconds], daemon=True).start()
 
     def check(self) -> None:
-        """Check each node once."""
+        """Check each node once. As in a load balancer, an unreachable node does not delay the others' checks."""
         self.healthy &= {node.address for node in self.nodes}  # a later node may get the same address
         for node in self.nodes:
-            address = node.address
-            passed = node.serves("")
-            if passed == (address in self.healthy):
-                self.contradictions[address] = 0
-                continue
-            self.contradictions[address] += 1
-            if self.contradictions[address] >= (
-                HEALTH.healthy_threshold if passed else HEALTH.unhealthy_threshold
-            ):
-                self.healthy ^= {address}
-                self.contradictions[address] = 0
+            threading.Thread(target=self.check_node, args=[node], daemon=True).start()
+
+    def check_node(self, node: Any) -> None:
+        address = node.address
+        passed = node.serves("")
+        if passed == (address in self.healthy):
+            self.contradictions[address] = 0
+            return
+        self.contradictions[address] += 1
+        if self.contradictions[address] >= (
+            HEALTH.healthy_threshold if passed else HEALTH.unhealthy_threshold
+        ):
+            self.healthy ^= {address}
+            self.contradictions[address] = 0
 
     def send(self) -> None:
         """Send one request. If no node is healthy, AWS load balancers fail open and use all nodes."""
