@@ -121,7 +121,9 @@ def test_an_intact_node_starts(role, tmp_path):
 )
 def test_nothing_of_a_bundle_runs_unless_it_is_verified(role, node, cause, tmp_path):
     assert read_refusal(node, role, tmp_path) == cause
-    assert not [*(tmp_path / "tmp").iterdir()]
+    mount_points = (containers.FAKES, Path(sys.base_prefix))  # The checkout or Python can be below /tmp.
+    ours = {each.parts[2] for each in mount_points if each.is_relative_to("/tmp")}  # noqa: S108
+    assert {each.name for each in (tmp_path / "tmp").iterdir()} == ours
 
 
 @pytest.mark.parametrize("repairs", [True, False])
