@@ -519,10 +519,12 @@ def test_a_command_continues_once_digitalocean_has_deleted_the_autoscale_pool(
         del answers["then"]
     cloud_cli.install(project.bin, json.loads((project.bin / "answers.json").read_bytes()) | answers)
     assert run(command.split()) == code
-    is_destroy = command.startswith("destroy")  # Its first apply disables the deletion protection.
-    assert (
-        steps(project, "terraform apply").count(f"terraform apply {INFRASTRUCTURE}") == applies + is_destroy
-    )
+    is_destroy = command.startswith("destroy")
+    destroy_plans = [each for each in project.calls("terraform plan") if "-destroy" in each["arguments"]]
+    assert len(destroy_plans) == (applies if is_destroy else 0)
+    # The first apply of `destroy` only disables the deletion protection.
+    expected = applies + 1 if is_destroy else applies
+    assert steps(project, "terraform apply").count(f"terraform apply {INFRASTRUCTURE}") == expected
     left = terraform_cli.read_state(path)
     assert ("digitalocean_droplet_autoscale.a" in left) == bool(code)
     assert (not left) == (is_destroy and not code)

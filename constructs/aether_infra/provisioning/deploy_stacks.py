@@ -158,7 +158,7 @@ class Deployment:
             self._plan_again(stack, confirmed, ignored=records)
 
     def _plan_again(self, stack: VerifiedStack, confirmed: Plan, ignored: Collection[str] = ()) -> None:
-        """Ask again if the new plan has further changes, except at the ignored addresses."""
+        """Save a new plan. Ask for confirmation if it has unconfirmed changes, except at the ignored addresses."""
         plan = self._plan(stack)
         unconfirmed = [
             each for each in _list_actions(plan) - _list_actions(confirmed) if each[0] not in ignored

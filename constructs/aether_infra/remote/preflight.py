@@ -249,7 +249,10 @@ class Preflight[Section: CloudSection]:
         return {}
 
     def await_deletions(self, state: Mapping[str, Any]) -> bool:  # noqa: ARG002 - for subclasses
-        """Wait for those of these resources whose deletion the provider gave up on. Returns whether there were any."""
+        """After a failed apply, wait for the deletions that the provider gave up on. Returns whether there were any.
+
+        `state` has the attributes of the resources that the apply was to delete, by address.
+        """
         return False
 
     def find_bastions(self, state: Mapping[str, Any]) -> Iterable[str]:  # noqa: ARG002 - for subclasses

@@ -144,10 +144,11 @@ def test_the_pool_is_deleted_without_worker_settings(apply, digitalocean, tmp_pa
     text = (EXAMPLES / "digitalocean-vm.toml").read_text("utf-8")
     apply(f"{text}max_nodes = 10")
     assert "droplets/autoscale" in set_conditions(digitalocean)
-    with pytest.raises(
-        AssertionError, match="the plan was applied, but the cluster is unhealthy"
-    ):  # No node runs.
+    assert "digitalocean_droplet_autoscale." in terraform(tmp_path, "state", "list")
+    # The fake's Droplets run no node, so the health check after the apply fails.
+    with pytest.raises(AssertionError, match="the plan was applied, but the cluster is unhealthy"):
         deploy(tmp_path, text)
+    assert "digitalocean_droplet_autoscale." not in terraform(tmp_path, "state", "list")
     assert "droplets/autoscale" not in set_conditions(digitalocean)
     (tmp_path / "main.tf.json").write_text(json.dumps(point_at_fake(text, digitalocean)), "utf-8")
     assert_unchanged(tmp_path)

@@ -94,9 +94,8 @@ def test_the_first_push_creates_the_registry(
     drop_newer_arguments_of_module(module)
 
     guest = builder.guest
-    guest.run(
-        f"echo {HTTPS_ADDRESS} {HOSTS[cloud]} >>/etc/hosts; sleep 5"
-    )  # Docker caches the file this long.
+    # Docker caches /etc/hosts for five seconds.
+    guest.run(f"echo {HTTPS_ADDRESS} {HOSTS[cloud]} >>/etc/hosts; sleep 5")
     image_id = guest.run("tar -c /etc/hosts | docker import - my-node:1")
     if cloud == "oracle":  # in a terminal, the script asks for the password
         guest.run(f"{LOG_IN} {HOSTS[cloud]}")
