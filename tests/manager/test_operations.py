@@ -355,6 +355,23 @@ def test_rollback_of_a_termination_survives_expired_credentials() -> None:
     run(scenario)
 
 
+def test_created_worker_is_serving_although_the_cloud_still_lists_it_as_starting() -> None:
+    async def scenario() -> None:
+        demo, caller = create_demo_cluster(), Caller("ann", Permission.VIEWER)
+        list_nodes = demo.cloud.list_nodes
+        demo.cloud.list_nodes = lambda: [
+            evolve(node, state="starting") if node.role == "worker" else node for node in list_nodes()
+        ]
+        async with demo.manager as manager:
+            operation = await manager.operations.submit(request("create"))
+            await asyncio.sleep(5)
+            assert (await get_node(manager, caller, operation.node_id))["status"] == "starting"
+            assert (await demo.finish(operation)).state == "succeeded"
+            assert (await get_node(manager, caller, operation.node_id))["status"] == "serving"
+
+    run(scenario)
+
+
 def test_externally_deregistered_worker_is_registered_again() -> None:
     async def scenario() -> None:
         demo = create_demo_cluster()

@@ -262,7 +262,10 @@ def _describe(
 
 
 def _find_status(manager: RuntimeManager, node: Node, health: Health, desired: DesiredState | None) -> str:
-    if node.state != "running":
+    # The cloud's list is older than the health checks. This does not apply to a core node, because its
+    # predecessor has the same node id and may still respond.
+    has_started = node.state == "starting" and node.role == "worker" and node.node_id in health.serving
+    if node.state != "running" and not has_started:
         return node.state
     if desired == "drain" or node.node_id in health.drained:
         return "drained"
