@@ -359,15 +359,15 @@ def test_created_worker_is_serving_although_the_cloud_still_lists_it_as_starting
     async def scenario() -> None:
         demo, caller = create_demo_cluster(), Caller("ann", Permission.VIEWER)
         list_nodes = demo.cloud.list_nodes
-        demo.cloud.list_nodes = lambda: [
-            evolve(node, state="starting") if node.role == "worker" else node for node in list_nodes()
-        ]
+        demo.cloud.list_nodes = lambda: [evolve(node, state="starting") for node in list_nodes()]
         async with demo.manager as manager:
             operation = await manager.operations.submit(request("create"))
             await asyncio.sleep(5)
             assert (await get_node(manager, caller, operation.node_id))["status"] == "starting"
             assert (await demo.finish(operation)).state == "succeeded"
             assert (await get_node(manager, caller, operation.node_id))["status"] == "serving"
+            # A core node's responses may come from its predecessor, so its status follows the cloud's list.
+            assert (await get_node(manager, caller, "node-1"))["status"] == "starting"
 
     run(scenario)
 

@@ -262,8 +262,8 @@ def _describe(
 
 
 def _find_status(manager: RuntimeManager, node: Node, health: Health, desired: DesiredState | None) -> str:
-    # The cloud's list is older than the health checks. This does not apply to a core node, because its
-    # predecessor has the same node id and may still respond.
+    # A worker that serves has started, even if the cloud's list does not say so yet. For a core node that proves
+    # nothing, because the response may come from its predecessor, which has the same node id.
     has_started = node.state == "starting" and node.role == "worker" and node.node_id in health.serving
     if node.state != "running" and not has_started:
         return node.state
