@@ -70,7 +70,11 @@ class StressedCluster(Cluster):
         """Only the node that Aether drops may leave, and it restarts only once DNS is back."""
         dropped, *quorum = self.nodes
         process, dropped.may_restart = dropped.java(), True
-        with faults.fail_dns(self.nodes, "servfail"), self.undisturbed(quorum):
+        with ExitStack() as outage, self.undisturbed(quorum):
+            # The nodes' caches expire at different times.
+            for node in reversed(self.nodes):
+                outage.enter_context(faults.fail_dns([node], "servfail"))
+                time.sleep(7.5 / self.options.time_factor)
             self.wait_for_problem("dns")
             self.wait_for("the dropped node has left", lambda: not dropped.serves(""))
             time.sleep(ENDURANCE_SECONDS / self.options.time_factor)
