@@ -78,7 +78,12 @@ def test_a_slow_instance_does_not_restart_the_cluster(scenario, tmp_path):
     "settings",
     [
         pytest.param({"release": RELEASE, "variables": {"FAKE_API_PREFIX": "/api/v2"}}, id="unknown API"),
-        pytest.param({"release": DEFAULT_RELEASE}, id="image newer than its tag", marks=pytest.mark.weekly),
+        # With the repairs, such an image does not start: see `test_refused_starts.py`.
+        pytest.param(
+            {"release": DEFAULT_RELEASE, "repairs": False},
+            id="image newer than its tag",
+            marks=pytest.mark.weekly,
+        ),
     ],
 )
 def test_a_node_with_an_unexpected_api_starts_and_is_never_restarted(scenario, tmp_path, settings):
