@@ -43,9 +43,7 @@ class Clients:
             self.contradictions[address] = 0
             return
         self.contradictions[address] += 1
-        if self.contradictions[address] >= (
-            HEALTH.healthy_threshold if passed else HEALTH.unhealthy_threshold
-        ):
+        if self.contradictions[address] >= (HEALTH.healthy_threshold if passed else node.unhealthy_threshold):
             self.healthy ^= {address}
             self.contradictions[address] = 0
 

@@ -40,7 +40,7 @@ sys.path += [str(Path(__file__).parents[2] / name) for name in ("fakes", "suppor
 import containers
 import stacks
 from bundle_store import CREDENTIALS_ADDRESS, S3_ADDRESS, BundleStore
-from clients import Clients
+from clients import HEALTH, Clients
 from kept_connections import KeptConnections
 from probe_slice import build_ping
 
@@ -183,6 +183,8 @@ class Node(threading.Thread):
         """Whether the node may restart by itself, as it does when the cluster grows."""
         self.is_registered = False
         """Whether the node is registered with the load balancer."""
+        self.unhealthy_threshold = HEALTH.unhealthy_threshold
+        """How many failed checks remove the node from the load balancer."""
         self.exit_status = 0
         """Exit status of the node's last process."""
         self.blocked: Sequence[int] = ()

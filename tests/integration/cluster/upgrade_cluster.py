@@ -88,8 +88,15 @@ class UpgradeCluster(StandaloneCluster):
         )
 
     def forwarding_worker(self) -> None:
-        """Add a worker of the first stack. It restarts whenever it has lost most core nodes."""
-        Cluster.create_worker(self).start()
+        """Add a worker of the first stack. It restarts whenever it has lost most core nodes.
+
+        It does so about a second after a load balancer has removed it at the latest. With the fakes' fast clock, that
+        is less than a busy host delays a process, so only real nodes test this margin.
+        """
+        worker = Cluster.create_worker(self)
+        if not self.options.jar:
+            worker.unhealthy_threshold = 1
+        worker.start()
         self.wait_for_members(len(self.nodes) + len(self.workers))
         self.expect_forwarding()
 
