@@ -90,8 +90,8 @@ class UpgradeCluster(StandaloneCluster):
     def forwarding_worker(self) -> None:
         """Add a worker of the first stack. It restarts whenever it has lost most core nodes.
 
-        It does so about a second after a load balancer has removed it at the latest. With the fakes' fast clock, that
-        is less than a busy host delays a process, so only real nodes test this margin.
+        It fails its health check for 21 s before that restart, and a load balancer needs up to 20 s to remove it. The
+        fakes' fast clock shrinks this margin to 0.2 s, which a busy host exceeds. So only real nodes test the margin.
         """
         worker = Cluster.create_worker(self)
         if not self.options.jar:
