@@ -13,7 +13,7 @@ from statistics import median
 
 from host_speed import print_host_speed
 
-from aether_infra.remote.executables import free_port, is_listening
+from aether_infra.remote.local_ports import free_port, is_listening
 
 ROOT = Path(__file__).resolve().parent.parent
 CONFIG = """\

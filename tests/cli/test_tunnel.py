@@ -12,7 +12,7 @@ from servers import reserve_port
 
 from aether_infra.cli import tunnel
 from aether_infra.cli.main import run
-from aether_infra.remote.executables import is_listening
+from aether_infra.remote.local_ports import is_listening
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,7 @@ import cli_locks
 import cloud_cli
 import pytest
 from attrs import define, field
+from servers import reserve_port
 
 KEYS = "admin-key:operator:service:ADMIN;own-key:aether-infra:service:OPERATOR"
 LINES = f"AETHER_API_KEY=own-key\nAETHER_API_KEYS={KEYS}\nAETHER_CLUSTER_SECRET=x"
@@ -341,6 +342,8 @@ def deployed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Deploy
     """An empty directory in which only the fake CLIs are on the PATH."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PATH", str(tmp_path / "bin"))
+    # A port from the kernel could also go to a parallel test, and the command would then skip a node.
+    monkeypatch.setattr("aether_infra.remote.tunnels.free_port", reserve_port)
     monkeypatch.setattr("aether_infra.remote.polling.POLL_SECONDS", 0)
     monkeypatch.setattr("aether_infra.operations.node_health.ELECTION_SECONDS", 0)
     monkeypatch.setattr(

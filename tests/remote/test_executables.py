@@ -7,9 +7,11 @@ from pathlib import Path
 from unittest.mock import MagicMock
 
 import pytest
+from servers import reserve_port
 
 from aether_infra.remote import executables, polling
 from aether_infra.remote.executables import SSH, SSH_OPTIONS, Executable, ExecutableError
+from aether_infra.remote.local_ports import is_listening
 
 SHELL = Executable("sh")
 LOG = "2026-12-01T10:00:00.123Z [DEBUG] using github.com/hashicorp/go-tfe\n  | a second line\n"
@@ -75,9 +77,9 @@ def test_a_slow_command_is_named_without_its_options(monkeypatch: pytest.MonkeyP
 def test_closing_a_tunnel_that_has_exited_is_no_error_on_macos(monkeypatch: pytest.MonkeyPatch) -> None:
     kill_group = MagicMock(side_effect=PermissionError)
     monkeypatch.setattr("os.killpg", kill_group)
-    port = executables.free_port()
-    program = f"import socket; socket.create_server(('127.0.0.1', {port})).accept()"
+    port = reserve_port()
+    program = f"import socket; s = socket.create_server(('127.0.0.1', {port})); s.accept(); s.accept()"
     with Executable(sys.executable).listen(port, "-c", program) as is_running:
-        pass
+        assert is_listening(port)  # The second connection ends the program.
     assert kill_group.called
     assert not is_running()

@@ -22,7 +22,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 from servers import reserve_port
 
-from aether_infra.remote.executables import is_listening
+from aether_infra.remote.local_ports import is_listening
 from kubernetes import client, config
 
 EXECUTABLES = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")

@@ -12,8 +12,6 @@ from itertools import cycle, islice
 from pathlib import Path
 from typing import Any
 
-from aether_infra.remote.executables import is_listening
-
 TIMEOUT_SECONDS = 300
 """For anything that a test expects to happen. Only a failing test waits this long."""
 _WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
@@ -51,12 +49,18 @@ def wait_for[T](find: Callable[[], T | None], description: str) -> T:
     return found
 
 
+def _accepts(port: int) -> bool:
+    """This module imports nothing from our package, because `make test-previous` also runs it with the old one."""
+    with socket.socket() as client:
+        return client.connect_ex(("127.0.0.1", port)) == 0
+
+
 @contextmanager
 def run_server(command: Sequence[str | Path], port: int, **options: Any) -> Iterator[subprocess.Popen[bytes]]:
     """Run a process while the context is active, and yield it once it listens. `options` are those of `Popen`."""
     with subprocess.Popen(command, **options) as process:
         try:
-            wait_for(lambda: process.poll() is not None or is_listening(port), f"port {port}")
+            wait_for(lambda: process.poll() is not None or _accepts(port), f"port {port}")
             assert process.poll() is None, f"the server exited with {process.returncode}"
             yield process
         finally:

@@ -11,7 +11,7 @@ from aether_infra.cli.terminal import echo
 from aether_infra.dev.launch import Launch
 from aether_infra.dev.local_node import LocalNode
 from aether_infra.messages.progress import report
-from aether_infra.remote.tunnels import LOOPBACK
+from aether_infra.remote.local_ports import LOOPBACK
 
 METHODS_WITH_BODY: Final = frozenset({"PATCH", "POST", "PUT"})
 

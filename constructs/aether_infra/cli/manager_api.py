@@ -9,8 +9,8 @@ from aether_infra.errors import CommandError
 from aether_infra.operations.connection import open_access
 from aether_infra.operations.manager_client import connect_manager, open_manager
 from aether_infra.remote.deployment import MANAGER_PORT
+from aether_infra.remote.local_ports import LOOPBACK
 from aether_infra.remote.management_api import ApiError, ManagementApi, key_from_environment
-from aether_infra.remote.tunnels import LOOPBACK
 
 LOCAL_URL: Final = f"http://{LOOPBACK}:{MANAGER_PORT}"
 """The default address of `aether-infra serve`."""

@@ -13,9 +13,10 @@ from aether_infra.messages.progress import report
 from aether_infra.operations.connection import find_node, open_access
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import WrongClusterError
-from aether_infra.remote.executables import AccessError, free_port, is_listening
+from aether_infra.remote.executables import AccessError
 from aether_infra.remote.inventory import PlatformNode
-from aether_infra.remote.tunnels import LOOPBACK, responds
+from aether_infra.remote.local_ports import LOOPBACK, free_port, is_listening
+from aether_infra.remote.tunnels import responds
 
 CHECK_SECONDS = 5.0
 OUTAGE_SECONDS = 900

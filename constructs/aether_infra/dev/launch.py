@@ -18,7 +18,7 @@ from aether_infra.dev.downloads import MAIN_CLASS, NODE_JAR_VARIABLE
 from aether_infra.dev.jdk import JAVA_VARIABLES
 from aether_infra.dev.local_settings import LocalSettings
 from aether_infra.dev.node_keys import ADMIN_VARIABLE, CLIENT_VARIABLE, LocalKeys
-from aether_infra.remote.tunnels import LOOPBACK
+from aether_infra.remote.local_ports import LOOPBACK
 
 NODE_ID: Final = "node-1"
 HEAP_MIB: Final = 1536

@@ -23,10 +23,9 @@ from aether_infra.cluster.protocol import Key
 from aether_infra.dev.launch import DEV_AGENT, HEAP_MIB, NODE_ID, REPAIR_AGENT, STANDALONE_AGENT, Launch
 from aether_infra.errors import CommandError, ConfigError, Problem, UsageError
 from aether_infra.messages.progress import report
-from aether_infra.remote.executables import free_port, is_listening
+from aether_infra.remote.local_ports import LOOPBACK, free_port, is_listening
 from aether_infra.remote.management_api import ApiError, ManagementApi, NoResponseError
 from aether_infra.remote.member_list import read_membership
-from aether_infra.remote.tunnels import LOOPBACK
 
 START_SECONDS: Final = 180
 POLL_SECONDS: Final = 0.1

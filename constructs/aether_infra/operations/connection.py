@@ -21,6 +21,7 @@ from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import DeployedCluster, WrongClusterError
 from aether_infra.remote.executables import AccessError, exit_on_termination
 from aether_infra.remote.inventory import PlatformNode
+from aether_infra.remote.local_ports import LOOPBACK
 from aether_infra.remote.management_api import (
     ApiError,
     ManagementApi,
@@ -28,7 +29,6 @@ from aether_infra.remote.management_api import (
     key_from_environment,
 )
 from aether_infra.remote.safe_addresses import keeps_keys_private
-from aether_infra.remote.tunnels import LOOPBACK
 
 READ_ROLES: Final = (Permission.OPERATOR, Permission.ADMIN)
 """The roles that a read-only command tries. A viewer cannot read the record or the nodes' reports."""

@@ -14,10 +14,10 @@ from aether_infra.errors import CommandError
 from aether_infra.messages.progress import report
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.cli_output import parse
+from aether_infra.remote.local_ports import LOOPBACK
 from aether_infra.remote.management_api import ApiError, ManagementApi, key_from_environment
 from aether_infra.remote.polling import wait_until
 from aether_infra.remote.restarts import JOIN_SECONDS
-from aether_infra.remote.tunnels import LOOPBACK
 
 MANAGER_URL: Final = "AETHER_MANAGER_URL"
 

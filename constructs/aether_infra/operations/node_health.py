@@ -19,9 +19,9 @@ from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import AccessError
 from aether_infra.remote.inventory import MISSING, PlatformNode, add_missing_core_nodes
+from aether_infra.remote.local_ports import LOOPBACK
 from aether_infra.remote.management_api import ApiError, ManagementApi
 from aether_infra.remote.member_list import read_membership
-from aether_infra.remote.tunnels import LOOPBACK
 
 FIRST_NODE_AWAY: Final = (
     "Only the first core node can end a loss of the quorum, so restart no other until it is back"

@@ -5,7 +5,6 @@ import os
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -23,6 +22,7 @@ from attrs import evolve, field, frozen
 
 from aether_infra.errors import AetherInfraError
 from aether_infra.messages.progress import report
+from aether_infra.remote.local_ports import is_held_by, is_listening, watch_tunnel
 
 TIMEOUT_SECONDS: Final = 300
 TUNNEL_START_SECONDS: Final = 45
@@ -193,15 +193,21 @@ class Executable:
             try:
                 deadline = time.monotonic() + min(TUNNEL_START_SECONDS, _tunnel_start_limit.get())
                 with waiting(lambda: f"{self.name} is opening a tunnel"):
-                    while not is_listening(port):
+                    while not (is_listening(port) and is_held_by(process.pid, port)):
                         if process.poll() is not None or time.monotonic() > deadline:
                             log.seek(0)
-                            cause = _find_cause(log.read())
-                            raise ExecutableError(f"{self.name} could not open a tunnel", cause)
+                            raise ExecutableError(self._describe_failed_tunnel(port), _find_cause(log.read()))
                         time.sleep(0.05)
-                yield lambda: process.poll() is None
+                with watch_tunnel(port, lambda: process.poll() is None) as is_running:
+                    yield is_running
             finally:
                 _stop_process_group(process)
+
+    def _describe_failed_tunnel(self, port: int) -> str:
+        message = f"{self.name} could not open a tunnel"
+        if is_listening(port):
+            return f"{message}, because port {port} belongs to a program that it has not started"
+        return message
 
 
 SSH: Final = Executable("ssh", "https://www.openssh.com/")
@@ -247,21 +253,6 @@ def handle_signals(handler: Callable[[int], object], *names: str) -> Iterator[No
 def exit_on_termination() -> AbstractContextManager[None]:
     """Turn SIGTERM and SIGHUP into `SystemExit`, so that tunnels are closed and temporary files are deleted."""
     return handle_signals(lambda number: sys.exit(128 + number), "SIGTERM", "SIGHUP")
-
-
-def free_port() -> int:
-    """Return an unused local port."""
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return int(server.getsockname()[1])
-
-
-def is_listening(port: int) -> bool:
-    """Check whether a local port accepts connections."""
-    try:
-        socket.create_connection(("127.0.0.1", port), 1).close()
-    except OSError:
-        return False
-    return True
 
 
 def _find_cause(*outputs: bytes) -> str:

@@ -23,6 +23,7 @@ from attrs import evolve, field, frozen
 from aether_infra.cluster.api_keys import API_KEY, parse_api_key
 from aether_infra.cluster.dialects import ALPHA, Dialect, Routes, identify
 from aether_infra.errors import AetherInfraError
+from aether_infra.remote.local_ports import has_lost_tunnel
 
 JAR_SECONDS: Final = 600
 """The timeout for a JAR, which may go through a slow tunnel."""
@@ -186,6 +187,8 @@ class ManagementApi:
     ) -> bytes | ApiError:
         """Send one request. It uses urllib, because httpx would add a quarter of a second to every command."""
         url = f"{self.url}{path}"
+        if has_lost_tunnel(urlsplit(self.url).netloc):
+            return ApiError(f"{url} does not respond: its tunnel has closed")
         headers = {"Content-Type": type_}
         if self.key:
             headers["X-API-Key"] = self.key

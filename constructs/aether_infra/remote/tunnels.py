@@ -13,10 +13,10 @@ from attrs import field, frozen
 
 from aether_infra.errors import Remedy
 from aether_infra.remote.deployment import DeployedCluster
-from aether_infra.remote.executables import AccessError, Tunnel, free_port, limit_tunnel_start
+from aether_infra.remote.executables import AccessError, Tunnel, limit_tunnel_start
 from aether_infra.remote.inventory import PlatformNode
+from aether_infra.remote.local_ports import LOOPBACK, free_port
 
-LOOPBACK: Final = "127.0.0.1"
 PROBE_SECONDS: Final = 10
 QUICK_START_SECONDS = 15.0
 """A tunnel to a frozen host neither opens nor fails. A command that can do without that node waits only this long."""

@@ -32,11 +32,12 @@ from aether_infra.remote.inventory import (
     describe_vm,
 )
 from aether_infra.remote.key_store import KeyStore, find_variable
+from aether_infra.remote.local_ports import LOOPBACK
 from aether_infra.remote.lock_store import LOCK, LockStore
 from aether_infra.remote.node_logs import LogEntry, LogSource
 from aether_infra.remote.restarts import SCRIPT_SECONDS, SystemdRestarter
 from aether_infra.remote.teardown import ManagerWorkers
-from aether_infra.remote.tunnels import LOOPBACK, Tunnels
+from aether_infra.remote.tunnels import Tunnels
 
 DOCTL: Final = Executable("doctl", "https://docs.digitalocean.com/reference/doctl/how-to/install/")
 NO_KEYS: Final = "has no keys. See `journalctl --unit aether-exchange` on it"

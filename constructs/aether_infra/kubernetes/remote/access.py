@@ -28,9 +28,10 @@ from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import AccessError, Tunnel, private_file
 from aether_infra.remote.inventory import PlatformNode
 from aether_infra.remote.key_store import KeyStore
+from aether_infra.remote.local_ports import LOOPBACK
 from aether_infra.remote.lock_store import LOCK, LockStore
 from aether_infra.remote.node_logs import LogEntry, LogSource
-from aether_infra.remote.tunnels import LOOPBACK, Tunnels
+from aether_infra.remote.tunnels import Tunnels
 
 REFERENCE: Final = re.compile(r"(?:kubernetes:)?[\w.-]+/[\w.-]+")
 """A reference to a key of a Kubernetes Secret. Any other reference points to the cloud's secret store."""

@@ -39,12 +39,13 @@ from aether_infra.remote.inventory import (
     describe_vm,
 )
 from aether_infra.remote.key_store import KeyStore
+from aether_infra.remote.local_ports import LOOPBACK
 from aether_infra.remote.lock_store import LOCK, LockStore
 from aether_infra.remote.node_logs import LogEntry, LogSource
 from aether_infra.remote.polling import wait_until
 from aether_infra.remote.restarts import SCRIPT_SECONDS, Restarter, wait_for_replacement
 from aether_infra.remote.teardown import ManagerWorkers
-from aether_infra.remote.tunnels import LOOPBACK, Tunnels, application_host, find_management_url
+from aether_infra.remote.tunnels import Tunnels, application_host, find_management_url
 
 OCI: Final = Executable("oci", "https://docs.oracle.com/iaas/Content/API/SDKDocs/cliinstall.htm")
 SECRETS: Final = {API_KEYS: "operator-key", API_KEY: "own-key", CLIENT_KEY: "client-key"}
