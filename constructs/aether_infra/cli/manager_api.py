@@ -9,8 +9,9 @@ from aether_infra.errors import CommandError
 from aether_infra.operations.connection import open_access
 from aether_infra.operations.manager_client import connect_manager, open_manager
 from aether_infra.remote.deployment import MANAGER_PORT
-from aether_infra.remote.local_ports import LOOPBACK
+from aether_infra.remote.local_ports import LOOPBACK, is_listening
 from aether_infra.remote.management_api import ApiError, ManagementApi, key_from_environment
+from aether_infra.remote.port_owners import is_held_by_user
 
 LOCAL_URL: Final = f"http://{LOOPBACK}:{MANAGER_PORT}"
 """The default address of `aether-infra serve`."""
@@ -33,6 +34,9 @@ def find_manager(target: Target, url: str | None, *, read_only: bool = False) ->
 
 
 def _find_local_manager(cluster: str) -> ManagementApi | None:
+    """The operator has not asked for this address, so another user's program there must not get the key."""
+    if not (is_listening(MANAGER_PORT) and is_held_by_user(MANAGER_PORT)):
+        return None
     try:
         return connect_manager(LOCAL_URL, key_from_environment(), cluster)
     except ApiError, CommandError:

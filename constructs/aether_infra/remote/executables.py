@@ -22,7 +22,7 @@ from attrs import evolve, field, frozen
 
 from aether_infra.errors import AetherInfraError
 from aether_infra.messages.progress import report
-from aether_infra.remote.local_ports import is_held_by, is_listening, watch_tunnel
+from aether_infra.remote.local_ports import is_listening, watch_tunnel
 
 TIMEOUT_SECONDS: Final = 300
 TUNNEL_START_SECONDS: Final = 45
@@ -181,6 +181,8 @@ class Executable:
         Raises:
             AccessError: it exited, or did not start listening in time.
         """
+        from aether_infra.remote.port_owners import is_held_by  # noqa: PLC0415 - offline commands start faster
+
         with tempfile.TemporaryFile() as log:
             process = subprocess.Popen(  # noqa: S603 - the operator's own executable
                 [self.find(), *command.split(), *arguments, *self.options],

@@ -1,11 +1,8 @@
-"""Finds local ports, and tells whether a tunnel holds its port. Whoever listens on that port receives an API key.
-
-Any program can take the port before the tunnel has started, or after it has exited.
-"""
+"""Finds local ports, and remembers which of them belong to tunnels."""
 
 import socket
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import Final
 
 LOOPBACK: Final = "127.0.0.1"
@@ -26,22 +23,6 @@ def is_listening(port: int) -> bool:
     except OSError:
         return False
     return True
-
-
-def is_held_by(pid: int, port: int) -> bool:
-    """Check whether a process or one of its descendants listens on a local port."""
-    import psutil  # noqa: PLC0415 - only needed by commands that open a tunnel
-
-    processes = []
-    with suppress(psutil.Error):
-        root = psutil.Process(pid)
-        processes = [root, *root.children(recursive=True)]
-    for process in processes:
-        with suppress(psutil.Error):
-            sockets = process.net_connections("tcp4")
-            if any(each.laddr == (LOOPBACK, port) and each.status == psutil.CONN_LISTEN for each in sockets):
-                return True
-    return False
 
 
 @contextmanager

@@ -187,7 +187,7 @@ class ManagementApi:
     ) -> bytes | ApiError:
         """Send one request. It uses urllib, because httpx would add a quarter of a second to every command."""
         url = f"{self.url}{path}"
-        if has_lost_tunnel(urlsplit(self.url).netloc):
+        if has_lost_tunnel(urlsplit(self.url).netloc):  # Another program may have its port by now.
             return ApiError(f"{url} does not respond: its tunnel has closed")
         headers = {"Content-Type": type_}
         if self.key:

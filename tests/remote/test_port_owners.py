@@ -1,5 +1,6 @@
-"""No API key reaches another program that listens on the local port of a tunnel."""
+"""No API key reaches another program that listens on the local port of a tunnel or a manager."""
 
+import os
 import socket
 import sys
 from collections.abc import Iterator
@@ -8,14 +9,15 @@ from contextlib import contextmanager
 import aether_server
 import psutil
 import pytest
-from deployed_cluster import Deployment
-from servers import reserve_port, wait_for
+from deployed_cluster import Deployment, task
+from servers import reserve_port, run_server, wait_for
 
+from aether_infra.cli import manager_api
 from aether_infra.cli.main import run
 from aether_infra.remote import executables, tunnels
 from aether_infra.remote.executables import AccessError, Executable
-from aether_infra.remote.local_ports import is_held_by
 from aether_infra.remote.management_api import ApiError, ManagementApi
+from aether_infra.remote.port_owners import is_held_by
 
 PYTHON = Executable(sys.executable)
 SERVER = """
@@ -23,6 +25,18 @@ import socket, sys, time
 server = socket.create_server((sys.argv[1], int(sys.argv[2])))
 time.sleep(300)
 """
+MANAGER = """
+import os, socket, sys
+os.setuid(int(sys.argv[2]))
+server = socket.create_server(("127.0.0.1", int(sys.argv[1])))
+while True:
+    with server.accept()[0] as client:
+        if request := client.recv(4096):
+            os.write(1, request)
+            client.sendall(b'HTTP/1.0 200 OK\\r\\n\\r\\n{"cluster": "shop", "place": "local", "nodes": []}')
+"""
+"""Prints each request."""
+NOBODY = 65534
 
 
 @contextmanager
@@ -84,3 +98,22 @@ def test_a_child_of_the_cli_may_listen() -> None:
     server = [sys.executable, "-ISc", SERVER, "127.0.0.1", str(port)]
     with Executable("sh").listen(port, "-c", '"$@"; exit', "sh", *server) as is_open:
         assert is_open()
+
+
+@pytest.mark.linux
+@pytest.mark.parametrize("is_own", [True, False])
+def test_a_node_command_offers_the_key_only_to_a_local_manager_of_the_same_user(
+    deployed: Deployment, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], *, is_own: bool
+) -> None:
+    if not is_own and os.geteuid() != 0:
+        pytest.skip("needs root")
+    deployed.create("aws", {"aws ecs describe-tasks": {"tasks": [task("manager", 4)]}})
+    port = reserve_port()
+    monkeypatch.setattr(manager_api, "MANAGER_PORT", port)
+    monkeypatch.setattr(manager_api, "LOCAL_URL", f"http://127.0.0.1:{port}")
+    monkeypatch.setenv("AETHER_API_KEY", "admin-key")
+    user = os.geteuid() if is_own else NOBODY
+    with run_server([sys.executable, "-ISc", MANAGER, str(port), str(user)], port):
+        assert run(["node", "list"]) == 0
+    assert ("admin-key" in capfd.readouterr().out) == is_own
+    assert bool(deployed.calls("aws ssm start-session")) != is_own
