@@ -17,7 +17,8 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
-from xml.etree import ElementTree as ET
+
+from show_failures import read_failures
 
 ROOT = Path(__file__).parents[1]
 RELEASES = tomllib.loads((ROOT / "tests/previous/releases.toml").read_text("utf-8"))
@@ -71,21 +72,17 @@ def run_apps(directory: Path) -> Iterator[str]:
             yield f"apps/{app.name}"
 
 
-def run_tests(directory: Path, arguments: list[str]) -> list[str]:
-    """Run the tests, and return those that fail."""
+def run_tests(directory: Path, arguments: list[str]) -> dict[str, str]:
+    """Run the tests, and return the details of those that fail. Some failures are intended, so pytest shows none."""
     report = directory / "report.xml"
     # That version's fixtures import private names, which are free to change.
-    command = [sys.executable, "-m", "pytest", "--noconftest", "-m", "", "-q", "--tb=short"]
+    command = [sys.executable, "-m", "pytest", "--noconftest", "-m", "", "-q", "--tb=short", "--no-summary"]
     command += [f"--junitxml={report}", *arguments, *RELEASES["previous"]["tests"]]
     code = subprocess.run(command, cwd=directory, timeout=TIMEOUT_SECONDS, check=False).returncode
     if code not in {0, 1}:
-        sys.exit("The tests did not run. Check their names in releases.toml.")
-    cases = ET.parse(report).iter("testcase")  # noqa: S314 - pytest wrote it
-    return [
-        f"{case.get('classname')}::{case.get('name')}"
-        for case in cases
-        if any(each.tag in {"error", "failure"} for each in case)
-    ]
+        details = read_failures(report).values() if report.exists() else ()
+        sys.exit("\n".join([*details, "The tests did not run. Check their names in releases.toml."]))
+    return read_failures(report)
 
 
 def compare_json(version: str) -> list[str]:
@@ -129,10 +126,15 @@ def list_fields(value: Any, path: str = "") -> Iterator[str]:
         yield f"{path} as a {JSON_TYPES[type(value)]}"
 
 
+def is_expected(name: str, expected: Mapping[str, str]) -> bool:
+    """Whether a failure is one of the intended differences."""
+    return any(fnmatchcase(name, pattern) for pattern in expected)
+
+
 def find_problems(failures: list[str], expected: Mapping[str, str]) -> Iterator[str]:
     """Yield a line for each failure that is not expected, and for each expected one that did not happen."""
     for name in failures:
-        if not any(fnmatchcase(name, pattern) for pattern in expected):
+        if not is_expected(name, expected):
             yield f"unexpected difference: {name}"
     for pattern in expected:
         if not any(fnmatchcase(name, pattern) for name in failures):
@@ -150,11 +152,15 @@ def main(arguments: list[str]) -> int:
     with TemporaryDirectory(prefix="aether-previous-") as name:
         directory = Path(name)
         combine_trees(version, directory)
-        failures = [*run_apps(directory), *compare_json(version), *run_tests(directory, arguments)]
+        failures = [*run_apps(directory), *compare_json(version)]
+        tests = run_tests(directory, arguments)
     expected = RELEASES["differences"]["programs"]
+    for name, details in tests.items():
+        if not is_expected(name, expected):
+            print(f"--- {name}\n{details}\n")
     for pattern, step in expected.items():
         print(f"intended difference: {pattern}\n    upgrade step: {step}")
-    problems = list(find_problems(failures, expected))
+    problems = list(find_problems([*failures, *tests], expected))
     print("\n".join(problems) or f"The documented programs of {version} still work.")
     return 1 if problems else 0
 
