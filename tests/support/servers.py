@@ -49,8 +49,8 @@ def wait_for[T](find: Callable[[], T | None], description: str) -> T:
     return found
 
 
-def _accepts(port: int) -> bool:
-    """This module imports nothing from our package, because `make test-previous` also runs it with the old one."""
+def _is_listening(port: int) -> bool:
+    """Whether a port accepts connections. `make test-previous` runs this with a package that lacks `local_ports`."""
     with socket.socket() as client:
         return client.connect_ex(("127.0.0.1", port)) == 0
 
@@ -60,7 +60,7 @@ def run_server(command: Sequence[str | Path], port: int, **options: Any) -> Iter
     """Run a process while the context is active, and yield it once it listens. `options` are those of `Popen`."""
     with subprocess.Popen(command, **options) as process:
         try:
-            wait_for(lambda: process.poll() is not None or _accepts(port), f"port {port}")
+            wait_for(lambda: process.poll() is not None or _is_listening(port), f"port {port}")
             assert process.poll() is None, f"the server exited with {process.returncode}"
             yield process
         finally:

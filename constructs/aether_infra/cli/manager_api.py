@@ -34,7 +34,7 @@ def find_manager(target: Target, url: str | None, *, read_only: bool = False) ->
 
 
 def _find_local_manager(cluster: str) -> ManagementApi | None:
-    """The operator has not asked for this address, so another user's program there must not get the key."""
+    """Connect to the cluster's manager if the current user runs it here. Another user's program gets no API key."""
     if not (is_listening(MANAGER_PORT) and is_held_by_user(MANAGER_PORT)):
         return None
     try:

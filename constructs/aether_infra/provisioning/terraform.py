@@ -193,25 +193,13 @@ class Shutdown:
             report(f"waiting for {at_risk}, which would be missing from the state. Ctrl-C stops anyway")
 
     def _abort(self, terraform: subprocess.Popen[str]) -> None:
+        import psutil  # noqa: PLC0415 - offline commands start faster
+
         is_first = not self.has_aborted
         self.has_aborted = True
-        for pid, command in _list_processes():
-            with suppress(ProcessLookupError, PermissionError):
-                if PROVIDER.search(command) and os.getpgid(pid) == terraform.pid:
-                    os.kill(pid, signal.SIGKILL)
+        for process in psutil.process_iter():
+            with suppress(psutil.Error, ProcessLookupError, PermissionError):
+                if os.getpgid(process.pid) == terraform.pid and PROVIDER.search(" ".join(process.cmdline())):
+                    process.kill()
         if is_first and (at_risk := ", ".join(self.list_at_risk())):
             report(f"warning: if {at_risk} was created, it is not in the state. Delete it, or import it")
-
-
-def _list_processes() -> Iterator[tuple[int, str]]:
-    """List the ID and the command line of each process. Containers often lack `ps`, and macOS lacks `/proc`."""
-    if sys.platform == "linux":
-        for file in Path("/proc").glob("[0-9]*"):
-            with suppress(OSError):
-                command = (file / "cmdline").read_text("utf-8", "replace")
-                yield int(file.name), command.replace("\0", " ").strip()
-    else:
-        with suppress(AccessError):
-            for line in Executable("ps").run("-A -ww -o pid= -o args=").splitlines():
-                pid, _, command = line.strip().partition(" ")
-                yield int(pid), command

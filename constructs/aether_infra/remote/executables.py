@@ -179,7 +179,7 @@ class Executable:
         """Run a command that listens on a local port, as a `Tunnel`.
 
         Raises:
-            AccessError: it exited, or did not start listening in time.
+            AccessError: it exited, or neither it nor a descendant has listened on the port in time.
         """
         from aether_infra.remote.port_owners import is_held_by  # noqa: PLC0415 - offline commands start faster
 
