@@ -89,7 +89,7 @@ def compare_json(version: str) -> list[str]:
     """Return the fields that `version` prints with `--json`, and this version does not."""
     with TemporaryDirectory(prefix="aether-released-") as name:
         release = Path(name)
-        extract_release(version, release, "constructs", "apps", "applications")
+        extract_release(version, release, "constructs", "apps")
         return list(find_lost_fields(read_json(release, inputs=release), read_json(ROOT, inputs=release)))
 
 

@@ -54,7 +54,7 @@ def has_worker() -> bool:
 def read_outputs(release: Path) -> dict[str, Any]:
     """Run the commands on the examples and the demo in the tree of a release."""
     shutil.copytree(release / "apps/examples", "examples")
-    shutil.copytree(release / "applications/demo", "demo")
+    shutil.copytree(release / "apps/demo", "demo")
     for name, text in FILES.items():
         Path(name).write_text(text, "utf-8")
     examples = [f"validate --show {path}" for path in sorted(Path("examples").glob("*.toml"))]

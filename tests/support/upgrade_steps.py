@@ -3,6 +3,7 @@
 import tomllib
 
 import tomli_w
+from packaging.version import Version
 
 from aether_infra.clouds import load_config_text
 
@@ -10,7 +11,14 @@ LATEST_IN_REGISTRY = "123456789012.dkr.ecr.{region}.amazonaws.com/{name}-node:la
 """The former default image on AWS."""
 
 
-def follow_upgrade_steps(config: str) -> str:
+def follow_upgrade_steps(config: str, version: str) -> str:
+    """Follow the steps of every release after `version`."""
+    if Version(version) < Version("0.15.0"):
+        config = _upgrade_to_0_15(config)
+    return config
+
+
+def _upgrade_to_0_15(config: str) -> str:
     """Make the choices that keep the cluster's clients and its image, and close a management API that lacks TLS."""
     tables = tomllib.loads(config)
     [section] = load_config_text(config, safeguards=False).sections.values()

@@ -26,6 +26,7 @@ from synthesis import synthesized_stacks
 from twin_clusters import aws_accounts, kubernetes_clusters
 from upgrade_steps import follow_upgrade_steps
 
+from aether_infra.bundle.archive import digest_bundle
 from aether_infra.cli.main import run
 from aether_infra.clouds import load_config
 from aether_infra.output.directory import stack_directory
@@ -35,8 +36,8 @@ from configs import weekly_except
 SECONDS = 2400
 pytestmark = pytest.mark.timeout(SECONDS)
 VERSIONS = json.loads(lzma.decompress(STACKS_FILE.read_bytes()))
-RELEASES = ["0.5.0", "0.11.0", PREVIOUS]
-"""The first two are the last releases with format 1 of the applications, and with Google's former grants."""
+RELEASES = ["0.5.0", "0.11.0", "0.14.0", PREVIOUS]
+"""The earlier ones are the last with format 1 of the applications, with Google's former grants, and with no bundle."""
 DISPOSABLE = re.compile(
     r"(aws_ecs_task_definition|aws_lambda_invocation|aws_ssm_association|aws_ssm_document|terraform_data)\."
     r"|aws_secretsmanager_secret_version\.nodes_(supervisor|repairs|repairs-head|web-repairs|service-repairs)-value_"
@@ -137,14 +138,15 @@ def test_a_released_cluster_upgrades_without_loss(version: str, example: str, pl
     outages = read_outages()
 
     config = config.replace("1.0.0-rc1-candidate", "1.0.0-alpha")  # a step of the upgrade guide
-    Path("aether.toml").write_text(follow_upgrade_steps(config), "utf-8")
+    Path("aether.toml").write_text(follow_upgrade_steps(config, version), "utf-8")
     assert run(["diff", "cdktf.out", *(["--check"] if version == PREVIOUS else [])]) == 0
     assert run(["deploy", "--yes"]) == 0
 
     assert find_lost(identities) == []
     assert {each for each in resources - place.resources() if not UNUSED_IN_ACCOUNT.search(each)} == set()
     assert keys.items() <= place.keys().items()
-    assert not nodes & place.nodes(), "every task or pod must get the new scripts"
+    if digest_bundle() not in json.dumps(released["stacks"]):
+        assert not nodes & place.nodes(), "every task or pod must get the new scripts"
     if version == PREVIOUS:
         assert read_outages() == outages
     terraform(place.stack, "plan", "-detailed-exitcode")
@@ -178,7 +180,7 @@ def test_a_cluster_whose_last_update_failed_upgrades_without_loss(example: str, 
         terraform(place.stack, "apply", "-auto-approve")
     assert "aws_ec2_tag" not in {type_ for type_, *_ in read_identities()}
 
-    Path("aether.toml").write_text(follow_upgrade_steps(config), "utf-8")
+    Path("aether.toml").write_text(follow_upgrade_steps(config, "0.9.0"), "utf-8")
     assert run(["deploy", "--yes"]) == 0
     assert find_lost(identities) == []
     assert keys.items() <= place.keys().items()
@@ -194,7 +196,7 @@ def test_released_google_vms_upgrade_without_loss(
     released = VERSIONS[version]["gcp-vm"]
     mirror = find_mirror("hashicorp/google/6.*")
     monkeypatch.chdir(tmp_path)
-    config = follow_upgrade_steps(released["config"])
+    config = follow_upgrade_steps(released["config"], version)
     Path("aether.toml").write_text(config, "utf-8")
     with run_emulator(Path(__file__).parents[2] / "fakes/gcp_api.py", tmp_path / "emulator.log") as url:
         monkeypatch.setenv(

@@ -65,7 +65,7 @@ IN_CI = {"0.1.0", PREVIOUS}
 )
 def test_an_upgrade_loses_nothing(version: str, example: str) -> None:
     released = VERSIONS[version][example]["stacks"]
-    config = follow_upgrade_steps(VERSIONS[version][example]["config"])
+    config = follow_upgrade_steps(VERSIONS[version][example]["config"], version)
     stacks = synthesized_stacks(config)
     cost = compare(released, stacks)
     [section] = load_config_text(config).sections.values()
@@ -111,7 +111,7 @@ def test_an_upgrade_loses_nothing(version: str, example: str) -> None:
 def test_an_upgrade_updates_no_ssm_document_in_place(version: str) -> None:
     """The provider can ignore a return to a document's earlier content, so a downgrade would never be complete."""
     released = VERSIONS[version]["aws-ec2"]
-    cost = compare(released["stacks"], synthesized_stacks(follow_upgrade_steps(released["config"])))
+    cost = compare(released["stacks"], synthesized_stacks(follow_upgrade_steps(released["config"], version)))
     existing = {
         f"aws_ssm_document.{name}" for name in released["stacks"]["aws"]["resource"]["aws_ssm_document"]
     }

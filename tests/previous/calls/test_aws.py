@@ -25,6 +25,7 @@ def test_aws() -> None:
     use_security_groups(program, network)
     use_load_balancer(program, network)
     use_clusters(program, network, logs)
+    use_database(program, network)
     use_existing_parts(program, network, logs)
     program.check("aws", indirect=["Network(cidr)"])
 
@@ -188,6 +189,29 @@ def use_load_balancer(program: Program, network: aws.Network) -> None:
     program.add(aws.Alarms, cluster=cluster, core_metrics=metrics, access=access, topic_arn=f"{TOPIC}-own")
 
 
+def use_database(program: Program, network: aws.Network) -> None:
+    database = program.add(
+        aws.Database,
+        name="orders",
+        network=network,
+        instance_class="db.m7g.large",
+        standby=False,
+        version=17,
+        backups=False,
+        protect=False,
+        kms_key_arn=KEY,
+        security_group="sg-00000010",
+    )
+    program.add_from_cluster(
+        aws.FargateCluster, "orders-tasks", database=database, bundle_bucket="task-bundles"
+    )
+    program.add_from_cluster(
+        aws.Ec2Cluster, "orders-instances", database=database, bundle_bucket="vm-bundles"
+    )
+    with pytest.raises(ValueError, match="database needs Fargate or EC2"):
+        program.add_from_cluster(aws.EksCluster, "orders-pods", database=database)
+
+
 def use_existing_parts(program: Program, network: aws.Network, logs: aws.Logs) -> None:
     role = "arn:aws:iam::123456789012:role/existing"
     program.add(aws.Network, name="logged", flow_logs=logs, flow_logs_role=f"{role}-flow-logs")
@@ -260,7 +284,13 @@ def use_clusters(program: Program, network: aws.Network, logs: aws.Logs) -> None
 
     nodes = {"heap_mib": 1111, "spot": True, "scaling": ScalingConfig(), "logs": logs}
     files = program.add(
-        aws.FileSystem, name="shop-files", network=network, kms_key_arn=KEY, protect=False, require_iam=True
+        aws.FileSystem,
+        name="shop-files",
+        network=network,
+        kms_key_arn=KEY,
+        protect=False,
+        require_iam=True,
+        backups=False,
     )
     assert program.call(files.add_volume, "uploads", user_id=1234).name == "uploads"
     fargate = program.add(

@@ -72,6 +72,15 @@ def use_registry(program: Program, compartment: oracle.Compartment) -> oracle.Re
         name="build",
         instance_id="ocid1.instance.oc1..build",
     )
+    program.call(
+        compartment.add_instance_group,
+        program.stack,
+        "tagged",
+        name="tagged",
+        matching_rule="ALL {tag.team.name.value = 'blue'}",
+        depends_on=[registry.repository],
+    )
+    assert program.call(compartment.find_home, program.stack).alias
     statements = program.call(registry.allow_pull, group, IMAGE)
     assert program.call(
         compartment.add_policy, program.stack, "pull", name="build-pull", statements=statements

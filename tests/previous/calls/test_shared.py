@@ -39,7 +39,7 @@ def use_configuration(program: Program) -> AetherConfig:
         load_config_text, text, sections=section_classes, source="x.toml", environment=variables
     )
     assert (loaded.source, loaded.section("aws").region) == ("x.toml", "eu-west-3")
-    config = program.call(aether_infra.load_config, ROOT / "apps/examples/aws.toml")
+    config = program.call(aether_infra.load_config, ROOT / "apps/examples/aws.toml", safeguards=True)
     section = program.call(config.section, "aws")
     assert program.call(AetherConfig.of, section) is config
     assert program.call(config.aether_cluster, section).name == config.cluster.name
