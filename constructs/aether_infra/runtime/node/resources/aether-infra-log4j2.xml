@@ -1,0 +1,29 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<!-- Aether's own layout walks the stack for every line, and a lost link logs a warning for every message. -->
+<Configuration status="WARN">
+    <Appenders>
+        <Console name="Console" target="SYSTEM_OUT">
+            <PatternLayout pattern="%d{HH:mm:ss.SSS} [%t] %-5level %c{1.} [rid=%X{requestId}] - %msg%n"/>
+        </Console>
+        <Console name="JsonConsole" target="SYSTEM_OUT">
+            <JsonTemplateLayout eventTemplateUri="classpath:EcsLayout.json">
+                <EventTemplateAdditionalField key="requestId" value="${ctx:requestId}"/>
+            </JsonTemplateLayout>
+        </Console>
+    </Appenders>
+    <Loggers>
+        <Root level="info">
+            <AppenderRef ref="${sys:log4j2.appender:-Console}"/>
+        </Root>
+        <Logger name="io.netty" level="warn"/>
+        <Logger name="org.pragmatica.aether.audit" level="warn"/>
+        <Logger name="org.pragmatica.consensus.net.quic.QuicClusterNetwork">
+            <BurstFilter level="warn" rate="2" maxBurst="100"/>
+        </Logger>
+        <Logger name="org.pragmatica.dht.DHTAntiEntropy">
+            <BurstFilter level="warn" rate="1" maxBurst="10"/>
+        </Logger>
+        <!-- This class prints the bootstrap key, which is an ADMIN key until the leader's supervisor has revoked it. -->
+        <Logger name="org.pragmatica.aether.node.BootstrapAdminKeyRegistrar" level="error"/>
+    </Loggers>
+</Configuration>

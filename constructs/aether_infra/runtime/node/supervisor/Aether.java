@@ -1,0 +1,167 @@
+package aetherinfra.supervisor;
+
+import module java.base;
+
+/**
+ * The management API of this slot's Aether. No other class knows a route or a field of it.
+ *
+ * <p>The node forwards most requests to the leader, so they fail during an election. `view` and `metrics` do not.
+ */
+final class Aether {
+    private static final String API = "/api/v1";
+    private static final String BOOTSTRAP_KEY = "bootstrap-admin";
+    private static final String UNUSABLE_KEY = "aether-infra-unusable";
+
+    /**
+     * A node's own view of its cluster.
+     *
+     * @param voters the electorate, including the dead voters that still have a seat
+     * @param present the nodes that the failure detector holds alive
+     * @param hasQuorum whether the node is active, and reaches a quorum of the voters
+     * @param leader empty during an election
+     * @param isStable whether no change of the electorate is in progress
+     */
+    record View(List<String> voters, Set<String> present, boolean hasQuorum, String leader, boolean isStable) {
+        static final View NONE = new View(List.of(), Set.of(), false, "", false);
+    }
+
+    /** The desired number of a slice's instances, and the nodes that have an active one. */
+    record Slice(int target, Set<String> activeNodes) {}
+
+    /** The number of seats that the leader tries to fill, and the version against which a change is checked. */
+    record Seats(int count, int version) {}
+
+    private final Http http;
+
+    Aether(int port, String adminKey) {
+        http = new Http("127.0.0.1", port, Map.of("X-API-Key", adminKey));
+    }
+
+    View view(String id) throws IOException {
+        var status = get(API + "/nodes/status/" + id);
+        var electorate = status.get("voterReconfiguration");
+        var present = status.get("cluster").get("nodes").items()
+                .filter(node -> !node.get("derivedStatus").text().equals("UNKNOWN"))
+                .map(node -> node.get("id").text())
+                .collect(Collectors.toSet());
+        var leader = status.get("leader").text();
+        return new View(electorate.get("installedVoters").texts(), present, isReady(), leader.equals("none") ? "" : leader,
+                electorate.get("stage").text().equals("STABLE"));
+    }
+
+    /** The status of this route stays 200 without a quorum, so its components decide. */
+    private boolean isReady() throws IOException {
+        try {
+            return get("/health/ready").get("components").items().allMatch(each -> each.get("status").text().equals("UP"));
+        } catch (Http.StatusException _) {
+            return false;
+        }
+    }
+
+    String metrics() throws IOException {
+        return http.get(API + "/metrics/prometheus", Timeouts.REQUEST);
+    }
+
+    Map<String, String> overrides() throws IOException {
+        var overrides = get(API + "/config/overrides");
+        return overrides.names().collect(Collectors.toMap(name -> name, name -> overrides.get(name).text()));
+    }
+
+    void setOverride(String key, String value) throws IOException {
+        post("/config", Map.of("key", key, "value", value));
+    }
+
+    void deleteOverride(String key) throws IOException {
+        http.send("DELETE", API + "/config/" + key, "", Timeouts.WRITE);
+    }
+
+    /** The slices that have an instance, by their coordinates. */
+    Map<String, Slice> slices() throws IOException {
+        var slices = new TreeMap<String, Slice>();
+        for (var slice : get(API + "/slices").get("slices").items().toList()) {
+            var activeNodes = slice.get("instances").items()
+                    .filter(instance -> instance.get("state").text().equals("ACTIVE"))
+                    .map(instance -> instance.get("nodeId").text())
+                    .collect(Collectors.toSet());
+            slices.put(slice.get("artifact").text(), new Slice(slice.get("targetInstances").number(), activeNodes));
+        }
+        return slices;
+    }
+
+    /** The number of instances of each slice, for each blueprint. */
+    Map<String, Map<String, Integer>> blueprints() throws IOException {
+        var blueprints = new TreeMap<String, Map<String, Integer>>();
+        for (var id : get(API + "/blueprints").get("blueprints").items().map(each -> each.get("id").text()).toList()) {
+            var slices = new TreeMap<String, Integer>();
+            get(API + "/blueprints/" + id).get("slices").items()
+                    .forEach(slice -> slices.put(slice.get("artifact").text(), slice.get("instances").number()));
+            blueprints.put(id, slices);
+        }
+        return blueprints;
+    }
+
+    /** Deploys a blueprint's JAR, which must be in the repository. */
+    void deployBlueprint(String id) throws IOException {
+        http.send("POST", API + "/blueprints/deploy", Json.format(Map.of("artifact", id)), Timeouts.TRANSFER);
+    }
+
+    /** Deploys a blueprint that has no JAR, and therefore neither migrations nor resources. */
+    void applyBlueprint(String id, Map<String, Integer> slices) throws IOException {
+        var toml = new StringBuilder("id = " + Json.format(id) + "\n");
+        slices.forEach((slice, count) -> toml.append("[[slices]]\nartifact = " + Json.format(slice) + "\ninstances = " + count + "\n"));
+        http.send("POST", API + "/blueprints", toml.toString(), Timeouts.TRANSFER);
+    }
+
+    void deleteBlueprint(String id) throws IOException {
+        http.send("DELETE", API + "/blueprints/" + id, "", Timeouts.WRITE);
+    }
+
+    void scaleSlice(String slice, int instances) throws IOException {
+        post("/scale", Map.of("artifact", slice, "instances", instances));
+    }
+
+    void uploadJar(String path, Path file) throws IOException {
+        http.upload("/repository/" + path, file);
+    }
+
+    void downloadJar(String path, Path file) throws IOException {
+        http.download("/repository/" + path, file);
+    }
+
+    Seats seats() throws IOException {
+        var config = get(API + "/cluster/config");
+        return new Seats(config.get("coreCount").number(), config.get("configVersion").number());
+    }
+
+    void resize(Seats seats, int count) throws IOException {
+        post("/cluster/scale", Map.of("role", "core", "count", count, "expectedVersion", seats.version()));
+    }
+
+    /**
+     * Revokes the ADMIN key that Aether derives from the cluster's secret, which no rotation of the API keys would change.
+     * Each new leader would create it again unless the cluster has another ADMIN key, so it gets one that nobody knows.
+     */
+    void revokeBootstrapKey() throws IOException {
+        var active = get(API + "/cluster/keys").items()
+                .filter(key -> key.get("status").text().equals("ACTIVE"))
+                .map(key -> key.get("keyId").text())
+                .toList();
+        if (!active.contains(UNUSABLE_KEY)) {
+            var hash = new byte[32];
+            new SecureRandom().nextBytes(hash);
+            post("/cluster/keys", Map.of("keyId", UNUSABLE_KEY, "keyHash", HexFormat.of().formatHex(hash), "gracePeriodMs", 0,
+                    "auditAction", "CREATED", "operatorHint", "aether-infra", "authorizationRole", "ADMIN"));
+        }
+        if (active.contains(BOOTSTRAP_KEY)) {
+            post("/cluster/keys/revoke/" + BOOTSTRAP_KEY, Map.of("immediate", true, "gracePeriodMs", 0, "operatorHint", "aether-infra"));
+        }
+    }
+
+    private Json get(String path) throws IOException {
+        return Json.parse(http.get(path, Timeouts.REQUEST));
+    }
+
+    private void post(String path, Map<String, Object> document) throws IOException {
+        http.send("POST", API + path, Json.format(document), Timeouts.WRITE);
+    }
+}

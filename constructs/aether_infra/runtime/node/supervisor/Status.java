@@ -1,0 +1,48 @@
+package aetherinfra.supervisor;
+
+import module java.base;
+
+/** What the supervisor's threads share. Each field has one writer. */
+final class Status {
+    /** What the keeper and the reporter have found out about one process. It ends with that process. */
+    static final class Findings {
+        volatile Snapshot.Applications applications = Snapshot.Applications.UNKNOWN;
+        volatile int seats;
+        volatile boolean writesFail;
+    }
+
+    /**
+     * The result of the watcher's last round.
+     *
+     * @param reason why the node does not serve; empty if it does
+     * @param joinedAt the Unix time at which the process has joined; 0 until then
+     */
+    record Round(Snapshot snapshot, Gates gates, String reason, long joinedAt, Findings findings) {
+        boolean isMember() {
+            return snapshot.own().has(Report.Flag.MEMBER);
+        }
+
+        boolean isLeader() {
+            return isMember() && snapshot.view().leader().equals(snapshot.own().id());
+        }
+    }
+
+    /** Whether each recorded application runs at all, and whether it runs on every core node. */
+    record ApplicationState(boolean isRunning, boolean isComplete) {}
+
+    // Written by the watcher. The report is published before the first round, which requests it.
+    volatile String report = "";
+    volatile Optional<Round> round = Optional.empty();
+
+    // Written by the keeper.
+    volatile Map<String, ApplicationState> applications = Map.of();
+
+    // Written by the reporter.
+    volatile Set<Problem> problems = Set.of();
+    volatile String metrics = "";
+    volatile OptionalInt cpuPercent = OptionalInt.empty();
+    volatile boolean isOverloaded;
+
+    /** The parts whose last round has failed because of a bug in the supervisor. */
+    final Set<String> failingParts = ConcurrentHashMap.newKeySet();
+}
