@@ -1,0 +1,66 @@
+package aetherinfra.repairs;
+
+import java.lang.instrument.Instrumentation;
+import java.util.List;
+import java.util.Set;
+import java.util.TreeSet;
+
+/// The Java agent that repairs Aether 1.0.0-rc4. A node has all repairs, or it does not start.
+///
+/// The argument `omit=NAME,NAME` leaves repairs out, so that a test can show the bug that each one repairs.
+public final class Repairs {
+    private static final List<Repair> ALL = List.of(new BatchIds(), new LateBatches());
+
+    private static final String OMIT = "omit=";
+
+    /// `EX_CONFIG` of sysexits.h: another start would fail in the same way.
+    private static final int CANNOT_START = 78;
+
+    private Repairs() {}
+
+    public static void premain(String argument, Instrumentation jvm) {
+        var omitted = parseOmitted(argument);
+        var patcher = new Patcher();
+        for (var repair : ALL) {
+            if (!omitted.contains(repair.name())) {
+                require("the repair " + repair.name() + " does not fit", () -> repair.prepare(patcher));
+            }
+        }
+        require("the repairs do not fit", () -> patcher.install(jvm));
+    }
+
+    private static Set<String> parseOmitted(String argument) {
+        if (argument == null || argument.isEmpty()) {
+            return Set.of();
+        }
+        if (!argument.startsWith(OMIT)) {
+            halt("the agent's argument must be omit=NAME,NAME, but is " + argument);
+        }
+        var omitted = new TreeSet<>(List.of(argument.substring(OMIT.length()).split(",", -1)));
+        var names = ALL.stream().map(Repair::name).toList();
+        var unknown = omitted.stream().filter(name -> !names.contains(name)).toList();
+        if (!unknown.isEmpty()) {
+            halt("cannot omit the unknown repairs " + unknown + ". The repairs are " + names);
+        }
+        return omitted;
+    }
+
+    private static void require(String failure, Step step) {
+        try {
+            step.run();
+        } catch (ReflectiveOperationException | RuntimeException | LinkageError error) {
+            var cause = error instanceof ExceptionInInitializerError ? error.getCause() : error;
+            halt(failure + " this build of Aether: " + cause);
+        }
+    }
+
+    /// An exception from an agent would abort the JVM with a crash report.
+    private static void halt(String reason) {
+        System.err.println("aether-infra: the node cannot start: " + reason.lines().findFirst().orElseThrow());
+        Runtime.getRuntime().halt(CANNOT_START);
+    }
+
+    private interface Step {
+        void run() throws ReflectiveOperationException;
+    }
+}
