@@ -138,13 +138,13 @@ def test_the_manager_s_image_gets_the_manager_s_key(deployed, docker, capfd) -> 
 
 def test_patching_keeps_the_release_also_in_a_second_run(deployed, docker, capfd) -> None:
     deploy(deployed)
-    preview = DEFAULT_IMAGE.replace("alpha", "rc1")
-    set_keys(f'cloud.image = "{preview}"')
+    rc4 = DEFAULT_IMAGE.replace("alpha", "rc4")
+    set_keys(f'cloud.image = "{rc4}"')
     for _ in range(2):
         assert run(["image", "push"]) == 0
         set_keys(capfd.readouterr().out)
-        assert load_config("aether.toml").cluster.version == "1.0.0-rc1"
-    assert [image["Base"] for image in docker["images"].values()] == [preview, preview]
+        assert load_config("aether.toml").cluster.version == "1.0.0-rc4"
+    assert [image["Base"] for image in docker["images"].values()] == [rc4, rc4]
 
 
 def test_docker_must_be_installed_and_running(deployed, docker, capfd) -> None:

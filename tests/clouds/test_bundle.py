@@ -102,8 +102,3 @@ def test_turning_the_repairs_off_gets_one_warning() -> None:
     stack = TeamStack(App(), "shop", "kubernetes", "AetherWorkload")
     cluster = stack.add_cluster("orders", repairs=False)
     assert [each.data.startswith(f"repairs: {DISABLED}") for each in cluster.node.metadata].count(True) == 1
-
-
-def test_the_key_has_no_effect_on_another_release() -> None:
-    text = '[cluster]\nversion = "1.0.0-rc3"\n[cloud]\nrepairs = true\nimage = "acme.io/node:1"\n[cloud.kubernetes]'
-    assert "cloud.repairs" in str(load_config_text(text).warnings)

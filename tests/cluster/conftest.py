@@ -11,7 +11,6 @@ from prerequisites import require_linux
 from supervisor_files import load_functions
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.dialects import ALPHA
 
 FAKE_PEERS = (Path(__file__).parents[1] / "fakes/shell_peers.sh").read_text("utf-8")
 SHELLS = [
@@ -39,13 +38,12 @@ def shell(request, tmp_path_factory):
         environment=(),
         *,
         variant="core",
-        repairs="none",
-        dialect=ALPHA,
+        repairs="off",
         **variables,
     ):
         assignments = "".join(f'{name}="$1"\nshift\n' for name in variables)
         directory = mkdtemp(dir=parent)
-        functions = load_functions(directory, variant, dialect, repairs=repairs)
+        functions = load_functions(directory, variant, repairs=repairs)
         script = f'awk() {{ {awk} "$@"; }}\n{functions}TMP=$SANDBOX\n{assignments}{commands}'
         program = Path(f"{directory}.sh")  # An argument can have only 128 KiB.
         program.write_text(script, "utf-8")
@@ -74,7 +72,7 @@ def shell(request, tmp_path_factory):
 def supervisor(shell):
     """Run commands on a node with the default settings, in the cluster of `shell_peers.sh`. The output is one line."""
 
-    def run(commands, node="b", *, hosts="abc", variant="core", repairs="none", **settings):
+    def run(commands, node="b", *, hosts="abc", variant="core", repairs="off", **settings):
         cluster = AetherCluster(name="shop", core_nodes=len(hosts))
         environment = cluster.environment(cluster.peers({host: host for host in hosts}), node) | settings
         options = {"variant": variant, "repairs": repairs}

@@ -16,13 +16,7 @@ from installation import create_repository, find_uv
 from aether_infra.bundle import archive
 from aether_infra.bundle.variables import generate_files
 
-CONFIG_MAP_BYTES = 1 << 20
-"""https://kubernetes.io/docs/concepts/configuration/configmap/#motivation"""
 for_each_jar = pytest.mark.parametrize("jar", JARS, ids=lambda jar: jar.path.name)
-
-
-def test_it_fits_into_a_config_map():
-    assert len(archive.pack_bundle()) < CONFIG_MAP_BYTES
 
 
 def test_it_has_every_source_unchanged():

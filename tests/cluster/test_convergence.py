@@ -9,7 +9,7 @@ import pytest
 from prerequisites import require_linux
 from supervisor_files import confine, load_functions
 
-from aether_infra.cluster.dialects import ALPHA, RC4, Dialect
+from aether_infra.cluster.dialects import ALPHA
 
 ENVIRONMENT = {
     "CLUSTER_PEERS": "a:a:1,b:b:1,c:c:1",
@@ -44,19 +44,17 @@ class Leader:
 
     def __init__(self, directory: Path) -> None:
         require_linux()
-        self.directory, self.dialect = directory, ALPHA
+        self.directory = directory
         (directory / "node").mkdir()
 
     def respond(self, path: str, document: object) -> None:
         (self.directory / "node" / path.replace("/", "_")).write_text(json.dumps(document))
 
-    def see(
-        self, keys: dict[str, str], blueprints: dict[str, dict[str, str]], dialect: Dialect = ALPHA
-    ) -> None:
+    def see(self, keys: dict[str, str], blueprints: dict[str, dict[str, str]]) -> None:
         """Set our keys, and the state of each slice's instances by blueprint."""
-        self.dialect, routes = dialect, dialect.routes
+        routes = ALPHA.routes
         generation = keys.get("desired", APP).partition(";")[0]
-        reports = {f"node.{id_}": f"{generation} ok {0 if dialect == ALPHA else 1}" for id_ in "abc"}
+        reports = {f"node.{id_}": f"{generation} ok 0" for id_ in "abc"}
         keys = {"desired": APP, "applied": generation, "epoch": "1", **reports, **keys}
         self.respond(routes.config_overrides, {f"aether-infra.{key}": value for key, value in keys.items()})
         self.respond(routes.blueprints, {"blueprints": [{"id": id_} for id_ in blueprints]})
@@ -72,8 +70,7 @@ class Leader:
 
     def run(self, commands: str) -> list[str]:
         """Run shell commands, and return what they print, then each write with its time."""
-        repairs = "REPAIRS=on\n" if self.dialect == ALPHA else "REPAIRS=none\n"
-        script = load_functions(self.directory, dialect=self.dialect) + confine(FAKES + repairs + commands)
+        script = load_functions(self.directory) + confine(FAKES + "REPAIRS=on\n" + commands)
         program = self.directory / "supervisor.sh"
         program.write_text(f"exec 2>&1; : >writes; {script}; cat writes", "utf-8")
         return subprocess.check_output(
@@ -223,18 +220,10 @@ def test_the_report_ends_with_the_stall(leader):
     assert leader.run("rounds 0") == ["0 DELETE /api/config/aether-infra.stalled"]
 
 
-@pytest.mark.parametrize(
-    ("applied", "dialect", "deletes"),
-    [("replacing g:app:1", ALPHA, True), ("replacing -", ALPHA, False), ("replacing g:app:1", RC4, False)],
-)
-def test_the_recorded_version_is_stopped_only_if_its_jars_may_differ(leader, applied, dialect, deletes):
-    leader.see({"applied": applied}, {"g:app:1": {"g:web:2": "ACTIVE"}}, dialect)
+@pytest.mark.parametrize(("applied", "deletes"), [("replacing g:app:1", True), ("replacing -", False)])
+def test_the_recorded_version_is_stopped_only_if_its_jars_may_differ(leader, applied, deletes):
+    leader.see({"applied": applied}, {"g:app:1": {"g:web:2": "ACTIVE"}})
     assert any("DELETE" in line for line in leader.run("rounds 0")) == deletes
-
-
-def test_an_interrupted_update_in_place_is_undone_without_a_stop(leader):
-    leader.see({"applied": "0"}, {"g:app:1": {"g:web:2": "UNLOADING"}, "g:app:2": {"g:web:3": "ACTIVE"}}, RC4)
-    assert leader.run("rounds 0") == ["0 APPLY g:web:2", "0 DELETE /api/v1/blueprints/g:app:2"]
 
 
 def test_an_adopted_eviction_leaves_the_record(leader):

@@ -23,7 +23,7 @@ APPLIED = "[service=applied][web=applied carriers={}][repairs=applied heap={}]"
 
 @pytest.mark.parametrize(
     ("repairs", "report"),
-    [("on", APPLIED.format("ok", 1536)), ("off", "[repairs=off heap=1536]"), ("none", "")],
+    [("on", APPLIED.format("ok", 1536)), ("off", "[repairs=off heap=1536]")],
 )
 def test_the_repairs_load_before_the_other_agents_and_are_reported(shell, repairs, report):
     printed = shell(MAIN + RUN, repairs=repairs, command=JAVA.format(r"loaded\napplied\n")).splitlines()

@@ -21,29 +21,26 @@ BAD_OPTION = "Unrecognized VM option 'Nope'\nError: Could not create the Java Vi
 WITHOUT_PEERS = """
     prepare_node() { mkdir /tmp/health /tmp/parts; }
     request() { false; }
-    wait_for_roster() { touch /tmp/health/slot; }
 """
 
 
 @pytest.mark.emulated
 @pytest.mark.parametrize(
-    ("variant", "errors", "ending", "cause"),
+    ("errors", "ending", "cause"),
     [
         (
-            "core",
             LINK_ERROR,
             "exec sleep 100",
             "Exception in .* Caused by: .* failed to map segment",
         ),
-        ("slot", LINK_ERROR, "exec sleep 100", "Exception in .* Caused by: .* failed to map segment"),
-        ("core", BAD_OPTION, "exit 1", "Unrecognized VM option 'Nope'"),
-        ("core", "100%s \\n $HOME", "exit 65", "it exited with status 65"),
+        (BAD_OPTION, "exit 1", "Unrecognized VM option 'Nope'"),
+        ("100%s \\n $HOME", "exit 65", "it exited with status 65"),
     ],
-    ids=["main thread dies", "main thread of a slot dies", "bad option", "other exit"],
+    ids=["main thread dies", "bad option", "other exit"],
 )
-def test_a_node_that_cannot_start_ends_its_container_with_the_cause(tmp_path, variant, errors, ending, cause):
+def test_a_node_that_cannot_start_ends_its_container_with_the_cause(tmp_path, errors, ending, cause):
     program = tmp_path / "start-node"
-    program.write_text(load_functions(tmp_path, variant) + confine(WITHOUT_PEERS) + RUN_MAIN_PROGRAM, "utf-8")
+    program.write_text(load_functions(tmp_path) + confine(WITHOUT_PEERS) + RUN_MAIN_PROGRAM, "utf-8")
     environment = AetherCluster(name="test").environment("a:a:1,b:b:1,c:c:1", "a")
     result = subprocess.run(
         ["sh", program, "sh", "-c", f"printenv ERRORS >&2; {ending}"],

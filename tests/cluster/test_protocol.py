@@ -6,17 +6,12 @@ from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
-from attrs import evolve
 from protocol_cases import CASES
 from supervisor_files import read_sources
 
-from aether_infra.applications.desired import NodeReport, SharedState, Updates, Version
+from aether_infra.applications.desired import SharedState, Updates, Version
 from aether_infra.applications.lock import lifetime_of
-from aether_infra.applications.strategies import InPlace, choose_strategy
-from aether_infra.bundle.variables import describe_api
-from aether_infra.cluster.aether_versions import RELEASES, explain_no_workers
-from aether_infra.cluster.dialects import ALPHA, RC4, Bug
-from aether_infra.cluster.protocol import updates_in_place
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.scripts import strip_comments
 
 NODE = """get() { printf %s "$given_keys"; }
@@ -62,37 +57,10 @@ def test_the_worker(shell, case):
     assert printed.splitlines() == list(map(str, expected))
 
 
-@pytest.mark.parametrize(
-    ("dialect", "is_in_place"),
-    [
-        (ALPHA, False),
-        (RC4, True),
-        (evolve(ALPHA, bugs=frozenset({Bug.RESTORES_REPLACED_VERSIONS})), False),
-        (evolve(ALPHA, bugs=frozenset({Bug.DROPS_ROUTES})), True),
-    ],
-)
-def test_the_cli_and_the_keeper_choose_the_same_strategy(shell, dialect, is_in_place):
-    session = SimpleNamespace(api=SimpleNamespace(dialect=dialect))
-    state = SimpleNamespace(reports={"a": NodeReport(1, "ok", Updates.SIDE_BY_SIDE)})
-    ledger = SimpleNamespace(state=state, nodes=SimpleNamespace(core=["a"]))
-    strategy, _ = choose_strategy(session, ledger, None, None, 20, stop_first=False)
-    assert isinstance(strategy, InPlace) == is_in_place
-    commands = """start_application() { echo start; }; delete_blueprint() { echo stop; }
-        act_on_application delete g:shop:1 g:shop:2"""
-    assert shell(commands, **describe_api(dialect)).split() == (
-        ["start", "stop"] if is_in_place else ["stop"]
-    )
-
-
 @pytest.mark.parametrize(("repairs", "updates"), [("on", Updates.SIDE_BY_SIDE), ("off", Updates.STOP_FIRST)])
 def test_the_keeper_reports_how_it_can_update(shell, repairs, updates):
     commands = f"""REPAIRS={repairs}; set_override() {{ echo "$2"; }}; report_storage '7;' ok"""
     assert shell(commands).split() == ["7", "ok", updates.value]
-
-
-def test_standalone_workers_exist_only_for_the_strategy_that_they_implement():
-    supported = [each for each in RELEASES if not explain_no_workers(each)]
-    assert {updates_in_place(each.dialect) for each in supported} == {False}
 
 
 def test_no_script_spells_out_a_name():

@@ -50,10 +50,10 @@ def test_none_does_not_turn_the_repairs_off():
 def test_the_argument_needs_a_known_number_and_the_repairs():
     stack = TerraformStack(App(), "shop")
     unknown = TerraformVariable(stack, "limit").number_value
-    preview = AetherCluster(name="shop", release=RELEASES[-1])
+    rc4 = AetherCluster(name="shop", release=RELEASES[-1])
     for limit, arguments, message in (
         (8, {"repairs": False}, "needs the repairs"),
-        (8, {"cluster": preview}, "needs the repairs"),
+        (8, {"cluster": rc4}, "needs the repairs"),
         (0, {}, "must be"),
         (unknown, {}, "must be known at synthesis"),
     ):

@@ -9,7 +9,7 @@ from supervisor_files import list_scripts, read_sources
 
 from aether_infra.cluster.scripts import read_script
 
-UNUSED = {"core": "", "slot": ",SC2034", "worker": ",SC2034,SC2154,SC2317,SC2329"}
+UNUSED = {"core": "", "worker": ",SC2034,SC2154,SC2317,SC2329"}
 """The shared scripts set and read variables that only the other supervisors use."""
 
 

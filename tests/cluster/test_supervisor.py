@@ -346,16 +346,15 @@ def test_sigterm_during_a_restart_ends_the_container(shell):
     assert shell(f"exec 2>/dev/null\n{commands}", DRAIN_SECONDS=0) == "started\n"
 
 
-@pytest.mark.parametrize("variant", ["core", "slot"])
 @pytest.mark.parametrize("node_id", ["", "worker-1"])
-def test_a_node_outside_the_peer_list_does_not_start(shell, variant, node_id):
+def test_a_node_outside_the_peer_list_does_not_start(shell, node_id):
     commands = f"""prepare_node() {{ echo starts; exit; }}; ({RUN_MAIN_PROGRAM}) 2>&1; echo $?"""
-    refusal, status = shell(commands, "", {"NODE_ID": node_id}, variant=variant).splitlines()
+    refusal, status = shell(commands, "", {"NODE_ID": node_id}).splitlines()
     assert refusal.startswith(
         f"aether-infra: the node cannot start: NODE_ID '{node_id}' is not in CLUSTER_PEERS"
     )
     assert status == "1"
-    assert shell(commands, "", {"NODE_ID": "b"}, variant=variant) == "starts\n0\n"
+    assert shell(commands, "", {"NODE_ID": "b"}) == "starts\n0\n"
 
 
 WANT = "want g:app:2 g:db:2 3 0\nwant g:app:2 g:web:2 3 1\n"

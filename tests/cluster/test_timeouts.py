@@ -9,7 +9,7 @@ from supervisor_files import read_source, read_sources
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.scripts import strip_comments
 
-TIMEOUT_SCRIPTS = ("timeouts.sh", "worker-timeouts.sh", "slot-timeouts.sh")
+TIMEOUT_SCRIPTS = ("timeouts.sh", "worker-timeouts.sh")
 ENVIRONMENT = AetherCluster(name="shop").environment("a:a:1,b:b:1,c:c:1", "c")
 CONDITIONS = {
     "DEAD_TIMEOUT": ("state=dead", "restart", 30),

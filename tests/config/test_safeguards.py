@@ -16,7 +16,7 @@ DOMAIN = 'cloud.domain = "shop.acme.io"'
 PUBLIC = 'cloud.aws.allowed_cidrs = ["8.8.8.0/24"]'
 MANAGEMENT = 'cloud.aws.management_cidrs = ["8.8.8.8/32"]'
 PLAIN_HTTP = "cloud.aws.plain_http = true"
-PREVIEW = f'cloud.image = "{DEFAULT_IMAGE.replace("alpha", "rc4")}"'
+RC4 = f'cloud.image = "{DEFAULT_IMAGE.replace("alpha", "rc4")}"'
 OWN_IMAGE = 'cloud.image = "210987654321.dkr.ecr.us-west-2.amazonaws.com/node:1.0.0-alpha"'
 TOKENS = {
     "security_mode": "jwt",
@@ -103,10 +103,11 @@ def list_errors(*lines: str) -> dict[str, str]:
             {"public_routes": 'cloud.public_routes = ["/shop/*"]'},
         ),
         (
-            f'{PREVIEW}\nmanagement.security_mode = "none"',
-            "management.security_mode",
-            {'"api-key"': f'{PREVIEW}\nmanagement.security_mode = "api-key"'},
+            RC4.replace("rc4", "rc5"),
+            "cloud.image",
+            {"1.0.0-rc4": RC4, "repairs = false": f"{RC4.replace('rc4', 'rc5')}\ncloud.repairs = false"},
         ),
+        (f"{RC4}\nbackup.enabled = true", "backup", {"remove it": RC4}),
         (
             'cloud.state = { backend = "azurerm", container_name = "a" }',
             "cloud.state.storage_account_name",
@@ -118,7 +119,7 @@ def list_errors(*lines: str) -> dict[str, str]:
         (
             'cluster.version = "1.0.0-rc4"',
             "cloud.image",
-            {"that version": f'cluster.version = "1.0.0-rc4"\n{PREVIEW}'},
+            {"that version": f'cluster.version = "1.0.0-rc4"\n{RC4}'},
         ),
         (
             "cloud.max_concurrent_requests = 8\ncloud.repairs = false",
@@ -126,9 +127,9 @@ def list_errors(*lines: str) -> dict[str, str]:
             {"remove one": "cloud.max_concurrent_requests = 8", "of the two": "cloud.repairs = false"},
         ),
         (
-            f"cloud.max_concurrent_requests = 8\n{PREVIEW}",
+            f"cloud.max_concurrent_requests = 8\n{RC4}",
             "cloud.max_concurrent_requests",
-            {"remove it": PREVIEW, "use Aether 1.0.0-alpha": "cloud.max_concurrent_requests = 8"},
+            {"remove it": RC4, "use Aether 1.0.0-alpha": "cloud.max_concurrent_requests = 8"},
         ),
         (
             'cloud.environment.AETHER_INFRA_PROXY_TIMEOUT_SECONDS = "0125"',

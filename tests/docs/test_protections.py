@@ -10,12 +10,11 @@ from typing import Any
 
 import pytest
 from cdktf import App, Testing
-from edits import COMPUTE_TYPES, DIRECTORY, PREVIEW, Example
+from edits import COMPUTE_TYPES, DIRECTORY, RC4, Example
 from protections_page import promises
 from synthesis import synthesized_stacks
 from team_stacks import CLASSES, IMAGE, TeamStack
 
-from aether_infra.clouds import load_config_text
 from aether_infra.cluster.names import DESTROY_GUARD
 from aether_infra.kubernetes import AetherWorkload, KubernetesProvider
 
@@ -56,41 +55,34 @@ PROBES: dict[str, Callable[[Stacks], bool]] = {
 """Whether the stacks of a cluster have the guard of a row."""
 
 
-def check_column(column: str, compute: str, default: Stacks, preview: Stacks, *, warns: bool) -> None:
-    """Compare a column with the stacks of a cluster on the default release, and of one on a preview."""
-    found = {row: probe(preview) for row, probe in PROBES.items()}
+def check_column(column: str, compute: str, default: Stacks, rc4: Stacks) -> None:
+    """Compare a column with the stacks of a cluster on the default release, and of one on 1.0.0-rc4."""
+    found = {row: probe(rc4) for row, probe in PROBES.items()}
     # On the default release, only the check for a node that is down reads the override.
     found["Restarting a"] = "var.aether_allow_destructive" in str(default)
     assert found == {row: promises(row, column, compute) for row in found}
-    assert warns
 
 
 @pytest.mark.emulated
 @pytest.mark.parametrize("name", COMPUTE_TYPES)
 def test_the_column_for_terraform(name: str) -> None:
-    text = Example(name).to_toml(PREVIEW)
-    default, preview = (
-        list(synthesized_stacks(each).values()) for each in (DIRECTORY / f"{name}.toml", text)
-    )
-    check_column(
-        "terraform", name, default, preview, warns="is a preview" in str(load_config_text(text).warnings)
-    )
+    configs = DIRECTORY / f"{name}.toml", Example(name).to_toml(RC4)
+    check_column("terraform", name, *(list(synthesized_stacks(each).values()) for each in configs))
 
 
-def build_own_stack(cloud: str, class_name: str, image: str) -> tuple[Stacks, bool]:
-    """A team's stack with one cluster, and whether that warns of a preview."""
+def build_own_stack(cloud: str, class_name: str, image: str) -> Stacks:
+    """A team's stack with one cluster."""
     stack = TeamStack(App(), "shop", cloud, class_name)
     nodes = stack.add_cluster("orders", image=image, max_nodes=None, **stack.add_parts())
     if re.match("Eks|Gke|Aks|Doks|Oke", class_name):
         KubernetesProvider(stack, "kubernetes")
         AetherWorkload(stack, "workload", image=image, max_nodes=None, cluster=nodes.cluster)
-    warns = any("is a preview" in str(each.data) for each in nodes.node.metadata)
-    return [json.loads(Testing.synth(stack))], warns
+    return [json.loads(Testing.synth(stack))]
 
 
 @pytest.mark.emulated
 @pytest.mark.parametrize(("cloud", "class_name"), CLASSES)
 def test_the_column_for_own_stacks(cloud: str, class_name: str) -> None:
-    default, _ = build_own_stack(cloud, class_name, IMAGE)
-    preview, warns = build_own_stack(cloud, class_name, PREVIEW["cloud.image"])
-    check_column("team", f"{cloud}-vm" if class_name == "VmCluster" else cloud, default, preview, warns=warns)
+    default = build_own_stack(cloud, class_name, IMAGE)
+    rc4 = build_own_stack(cloud, class_name, RC4["cloud.image"])
+    check_column("team", f"{cloud}-vm" if class_name == "VmCluster" else cloud, default, rc4)

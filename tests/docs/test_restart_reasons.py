@@ -7,8 +7,6 @@ from supervisor_files import read_source, read_sources
 
 PAGE = (ROOT / "docs/troubleshooting.md").read_text("utf-8")
 SECTION = PAGE.partition("## A node has restarted")[2].partition("\n## ")[0]
-PREVIEWS = (ROOT / "docs/previews.md").read_text("utf-8")
-PREVIEW_SECTION = PREVIEWS.partition("### Reasons for a restart")[2].partition("\n## ")[0]
 OPTIONAL_TEXT = re.compile(r"\$\{\w+:\+(.*?)\}")
 VALUE = re.compile(r"\$\(\(.*?\)\)|\$\w+|%s")
 
@@ -22,9 +20,7 @@ def list_reasons() -> set[str]:
         r'" fact\["\w+"]( ")?', lambda found: "…" if found[1] else '…"', read_source("decide-node.awk")
     )
     reasons = re.findall(r'(?:"re(?:start|pair|form)|"restart"\) ") ([^"]+)"', decisions)
-    printers = read_function("decide-slot.sh", "decide_running") + read_function(
-        "record-restarts.sh", "describe_exit"
-    )
+    printers = read_function("record-restarts.sh", "describe_exit")
     reasons += [text for _, text in re.findall(r"""(?:echo|printf) (['"])(?:: )?(.*?)\1""", printers)]
     scripts = "".join(read_sources().values())
     reasons += [
@@ -34,7 +30,7 @@ def list_reasons() -> set[str]:
 
 
 def test_the_page_lists_exactly_the_reasons_of_the_supervisors() -> None:
-    assert set(re.findall(r'"(.*?)"', SECTION + PREVIEW_SECTION)) == list_reasons()
+    assert set(re.findall(r'"(.*?)"', SECTION)) == list_reasons()
 
 
 def test_the_page_lists_each_reason_of_a_standalone_worker() -> None:

@@ -210,18 +210,6 @@ def test_restart_needs_one_existing_node_or_all(arguments: list[str], model: Mod
     assert model.restarts == []
 
 
-def test_releases_with_fresh_ids_restart_together_after_a_confirmation(
-    model: Model, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    model.cluster = evolve(model.cluster, release=RELEASES[-1])
-    assert run(["restart", "--all"]) == 2  # there is no terminal
-    monkeypatch.setattr("sys.stdin.isatty", lambda: True, raising=False)
-    monkeypatch.setattr("click.termui.visible_prompt_func", lambda _: "n")
-    assert (run(["restart", "node-1"]), run(["restart", "--all"]), model.restarts) == (2, 1, [])
-    assert run(["restart", "--all", "--yes"]) == 0
-    assert model.restarts[0] == "node-1+node-2+node-3"
-
-
 @pytest.mark.parametrize("interrupted_at", range(-1, 11))
 def test_keys_in_use_work_on_every_node_at_every_step(interrupted_at: int, model: Model) -> None:
     for command in ("rotate", "retire"):
@@ -440,16 +428,6 @@ def test_the_remedies_lead_through_an_interrupted_and_an_unretired_rotation(
         assert run(["key", refused]) == 1
         assert follow_remedy(capsys) == 0
     assert "admin" not in model.accepted("node-1")
-
-
-def test_the_remedies_lead_from_one_node_to_a_confirmed_full_restart(
-    model: Model, capsys: pytest.CaptureFixture[str]
-) -> None:
-    model.cluster = evolve(model.cluster, release=RELEASES[-1])
-    assert run(["restart", "node-1"]) == 2
-    assert follow_remedy(capsys) == 2  # there is no terminal
-    assert follow_remedy(capsys) == 0
-    assert model.restarts[0] == "node-1+node-2+node-3"
 
 
 def test_the_remedy_for_a_missing_route_restarts_without_it(

@@ -62,7 +62,7 @@ def url(aether: Cluster, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
 
 def test_the_key_and_the_release_can_remove_them() -> None:
     default = summarize()
-    for other in (summarize(repairs=False), summarize("1.0.0-rc3")):
+    for other in (summarize(repairs=False), summarize("1.0.0-rc4")):
         assert large_jars.removes_repairs(plan(default, other))
         assert not large_jars.removes_repairs(plan(other, default))
         assert not large_jars.removes_repairs(plan(other, other))

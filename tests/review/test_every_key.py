@@ -5,14 +5,13 @@ One test makes all checks, because synthesis is the expensive part.
 
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 from typing import Any
 
 import pytest
 from edit_cost import Cost, compare, cost_of
-from edits import ABSENT, COMPUTE_TYPES, EXAMPLES, PREVIEW, Edit, Example, Values
+from edits import ABSENT, COMPUTE_TYPES, EXAMPLES, RC4, Edit, Example, Values
 
-from aether_infra.errors import ConfigError
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.review.plan import is_summary
 from aether_infra.review.plan_edits import find_edits
 from aether_infra.review.provider_facts import has_facts
@@ -111,34 +110,22 @@ def test_every_key_has_an_effect_and_no_change_causes_an_unblocked_loss(name: st
     assert not problems, "\n".join(sorted(problems))
 
 
-def check_restart(example: Example, old: Values, new: Values) -> Iterator[str]:
-    """Yield a line if Terraform and the review disagree on whether a change restarts the whole cluster."""
-    cost = compare(example.render(old), example.render(new))
-    yield from (f"blocked only by deploy: {each}" for each in cost.blocked_only_by_deploy)
-    has_restart = any(each.kind == "quorum" and each.addresses for each in cost.findings)
-    if cost.needs_override and not (has_restart or cost.refused):
-        yield "Terraform needs the override, but no core node restarts"
-
-
 @pytest.mark.emulated
-@pytest.mark.timeout(3600)
-@pytest.mark.parametrize(
-    "keys",
-    [
-        pytest.param(
-            "node.heap|instance_type|machine_type|vm_size|droplet_size|shape|kubernetes_version", id="sizes"
-        ),
-        pytest.param(".*", id="all", marks=pytest.mark.weekly),
-    ],
-)
 @pytest.mark.parametrize("name", weekly_except(["aws", "gcp-vm", "kubernetes"], COMPUTE_TYPES))
-def test_terraform_blocks_exactly_the_restarts_of_a_whole_cluster(name: str, keys: str) -> None:
+def test_only_a_change_of_release_restarts_the_whole_cluster(name: str) -> None:
     example = Example(name)
-    assert compare(example.render({}), example.render(PREVIEW)).needs_override
-    problems = []
-    for key in (each for each in example.edited_keys if re.fullmatch(keys, each) and each not in PREVIEW):
-        for edit in example.find_edits(key)[:1]:
-            with suppress(ConfigError):  # The preview does not support the value.
-                found = check_restart(example, {**PREVIEW, **edit.old}, {**PREVIEW, **edit.new})
-                problems += [f"{edit}: {each}" for each in found]
-    assert not problems, "\n".join(problems)
+    alpha = example.render(RC4 | {"cloud.image": DEFAULT_IMAGE})
+    rc4 = example.render(RC4)
+    upgrade = compare(alpha, rc4)
+    assert upgrade.needs_override
+    assert not upgrade.lost
+    addresses = {
+        each.address for each in upgrade.changed if each.change.actions in {("create",), ("delete",)}
+    }
+    assert all("_release-since_" in each for each in addresses), addresses
+    for cost in (upgrade, compare(rc4, alpha)):
+        assert [each.kind for each in cost.findings if each.is_destructive] == ["quorum"]
+    update = compare(rc4, example.render(RC4 | {"cloud.java_opts": "-Dstage=other"}))
+    assert update.changed
+    assert not update.needs_override
+    assert not [each for each in update.findings if each.is_destructive]

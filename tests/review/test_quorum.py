@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from aether_infra.cluster.markers import PROTECTED_SINCE, RESTARTED_AT, RETIRING, SLOTS
+from aether_infra.cluster.markers import PROTECTED_SINCE, RELEASE_SINCE, RETIRING
 from aether_infra.review.plan import Change, Plan, ResourceChange
 from aether_infra.review.quorum_changes import HOW_TO_SHRINK, find_retired_nodes, review_core_nodes
 
@@ -144,26 +144,26 @@ def test_an_ignored_change_is_deferred_unless_it_is_delivered(
     assert review(*vms(KEEP, KEEP, KEEP, ignored={ignored: "new"}), association) == expected
 
 
-def test_with_slots_every_restart_is_an_outage() -> None:
-    nodes = vms(UPDATE, KEEP, KEEP, ignored={"ami": "new"})
-    assert review(*nodes, marker(KEEP, SLOTS)) == ["quorum", "deferred"]
-
-
 @pytest.mark.parametrize(
-    ("protection", "restart", "node", "expected"),
+    ("protection", "release", "owner", "node", "expected"),
     [
-        (KEEP, REPLACE, KEEP, ["quorum"]),
-        (KEEP, REPLACE, UPDATE, ["quorum"]),
-        (KEEP, KEEP, KEEP, []),
-        (CREATE, CREATE, KEEP, []),
+        (KEEP, CREATE, "shop", KEEP, ["quorum"]),
+        (KEEP, CREATE, "shop", UPDATE, ["quorum"]),
+        (KEEP, KEEP, "shop", UPDATE, ["restart"]),
+        (CREATE, CREATE, "shop", KEEP, []),
+        (KEEP, CREATE, "orders", KEEP, []),
     ],
-    ids=["unfinished update", "update", "no change", "newly protected"],
+    ids=["VMs that ignore it", "upgrade", "update", "newly protected", "another cluster is new"],
 )
-def test_the_restart_guard_of_a_protected_cluster_is_reported_once(
-    protection: Actions, restart: Actions, node: Actions, expected: list[str]
-) -> None:
-    guard = marker(protection, {PROTECTED_SINCE: "then"}), marker(restart, {RESTARTED_AT: "now"})
-    assert review(*vms(node, KEEP, KEEP), marker(KEEP, SLOTS), *guard) == expected
+def test_a_plan_that_the_release_guard_rejects_is_reported_once(protection, release, owner, node, expected):
+    guard = [
+        change(f"terraform_data.{name}_0A1B2C3D", actions, {"input": {key: "a time"}})
+        for name, actions, key in (
+            ("shop_protected-since", protection, PROTECTED_SINCE),
+            (f"{owner}_release-since", release, RELEASE_SINCE),
+        )
+    ]
+    assert review(*vms(node, KEEP, KEEP), *guard) == expected
 
 
 def stateful_set(actions: Actions, replicas: int = 5, template: str = "old", **more: Any) -> ResourceChange:

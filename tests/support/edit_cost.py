@@ -208,7 +208,7 @@ def compare(old: Mapping[str, Any], new: Mapping[str, Any], key: str = "") -> Co
         cost.refused |= any(each.kind == "refused" for each in review.findings)
         if not cost.refused and name in new:  # Terraform does not run for a removed stack.
             cost.changed += changes
-        cost.needs_override |= _fails_restart_guard(changes)
+        cost.needs_override |= _fails_release_guard(changes)
         if not (cost.refused or cost.needs_override):
             cost.accepted += review.findings
         cost.lost += [each.address for each in changes if _is_lost(each, changes)]
@@ -216,10 +216,10 @@ def compare(old: Mapping[str, Any], new: Mapping[str, Any], key: str = "") -> Co
     return cost
 
 
-def _fails_restart_guard(changes: list[ResourceChange]) -> bool:
-    """Whether the guard gets a new time, although the cluster is not being protected for the first time."""
+def _fails_release_guard(changes: list[ResourceChange]) -> bool:
+    """Whether the guard is new, although the cluster is not being protected for the first time."""
     created = " ".join(each.address for each in changes if each.creates)
-    return "_restart-guard_" in created and "_protected-since_" not in created
+    return "_release-since_" in created and "_protected-since_" not in created
 
 
 def _is_lost(change: ResourceChange, changes: list[ResourceChange]) -> bool:

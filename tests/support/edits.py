@@ -34,14 +34,14 @@ MANAGER = {"cloud.manager.enabled": True, "cloud.manager.image": "ghcr.io/acme/a
 SIZES = {"min_nodes": ABSENT, "max_nodes": 12}
 THREE_NODES, FIVE_NODES = (SIZES | {"cluster.nodes": nodes} for nodes in (3, 5))
 RETIRING = FIVE_NODES | {"cloud.retiring_nodes": 2}
-PREVIEW = {
-    "cloud.image": "ghcr.io/pragmaticalabs/aether-node:1.0.0-rc3",
+RC4 = {
+    "cloud.image": "ghcr.io/pragmaticalabs/aether-node:1.0.0-rc4",
     **dict.fromkeys(("cluster.version", "min_nodes", "max_nodes"), ABSENT),
 }
-"""A release on which any restart of a core node restarts the whole cluster. It has no workers."""
+"""The changes that select Aether 1.0.0-rc4, which has no workers."""
 VALUES: Mapping[str, list[Any]] = {
     "cluster.name": ["other"],
-    "cluster.version": ["1.0.0-rc3"],
+    "cluster.version": ["1.0.0-rc4"],
     "cloud.retiring_nodes": [2],
     "cloud.max_concurrent_requests": [16, 64],
     "cloud.public_routes": [["GET /items/{id}"], ["/items/*"]],

@@ -34,7 +34,7 @@ LONGEST = (
     "cli/test_kubernetes_operations.py",
     "docs/test_installation.py",
 )
-CLUSTERS = ("cluster/test_running_clusters.py", "cluster/test_slots.py", "cluster/test_stressed_clusters.py")
+CLUSTERS = ("cluster/test_running_clusters.py", "cluster/test_stressed_clusters.py")
 """Tests that run a cluster in real time. Many of them at once starve each other, so two workers start with all."""
 
 

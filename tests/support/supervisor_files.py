@@ -14,11 +14,11 @@ from typing import Literal
 from prerequisites import require_linux
 
 from aether_infra.bundle.archive import list_files
-from aether_infra.cluster.dialects import ALPHA, Dialect
+from aether_infra.cluster.dialects import ALPHA
 
-type Variant = Literal["core", "slot", "worker"]
-"""The supervisor of a core node with a fixed id, of one in a release that needs new ids, or of a worker."""
-VARIANTS: tuple[Variant, ...] = ("core", "slot", "worker")
+type Variant = Literal["core", "worker"]
+"""The supervisor of a core node or of a worker."""
+VARIANTS: tuple[Variant, ...] = ("core", "worker")
 RUN_MAIN_PROGRAM = '. "$SUPERVISOR/$MAIN_PROGRAM"\n'
 OWN_DIRECTORY = "${0%/*}"
 SKIP_WITHOUT_KEYS = '[ -n "$AETHER_API_KEY$AETHER_API_KEYS$AETHER_CLIENT_KEY" ] || return 0\n'
@@ -61,17 +61,15 @@ def write_confined_supervisor() -> Path:
 def load_functions(
     sandbox: Path | str,
     variant: Variant = "core",
-    dialect: Dialect = ALPHA,
     *,
-    repairs: str = "none",
+    repairs: str = "off",
 ) -> str:
     """Shell code that does what `start.sh` does before it runs the main program. It keeps the script's arguments."""
     start = read_source("start.sh")
     assert start.endswith(RUN_MAIN_PROGRAM)
     lines = [
         f"SANDBOX={shlex.quote(str(sandbox))}",
-        *([': "${SLOT_VARIABLES:=NODE_SETTINGS}"'] if variant == "slot" else []),
-        f'set -- {"worker" if variant == "worker" else "core"} {dialect.name} {repairs} "$@"',
+        f'set -- {variant} {ALPHA.name} {repairs} "$@"',
         start.removesuffix(RUN_MAIN_PROGRAM).replace(OWN_DIRECTORY, str(write_confined_supervisor())),
     ]
     return "\n".join(lines)

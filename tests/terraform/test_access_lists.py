@@ -115,8 +115,8 @@ def test_no_other_argument_can_set_the_variables(argument: str, variable: str) -
     [
         ({"repairs": False}, "which `repairs` turns off: remove one of the two", {"repairs": None}),
         (
-            {"image": IMAGE.replace("alpha", "rc3")},
-            "run 1.0-rc3: .* or use Aether 1.0.0-alpha",
+            {"image": IMAGE.replace("alpha", "rc4")},
+            "run 1.0-rc4: .* or use Aether 1.0.0-alpha",
             {"image": IMAGE},
         ),
     ],

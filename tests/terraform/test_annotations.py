@@ -39,7 +39,6 @@ def load_warnings(
     ("arguments", "names"),
     [
         ({"image": f"{OFFICIAL}:latest"}, "image image"),
-        ({"image": f"{OFFICIAL}:1.0.0-rc3"}, "image"),
         ({"plain_http": True, "allowed_cidrs": ["10.0.0.0/8"]}, "plain_http"),
         (
             {"secrets": {"AETHER_DATABASE_URL": SECRET}, "repairs": False},
@@ -115,7 +114,9 @@ def test_a_tag_after_a_reference_is_checked() -> None:
 def test_each_warning_reaches_the_manifest_once(tmp_path: Path) -> None:
     app = App(outdir=str(tmp_path))
     stack = TeamStack(app, "shop", "kubernetes", "AetherWorkload")
-    workload = stack.add_cluster("orders", image=f"{OFFICIAL}:1.0.0-rc3", max_nodes=None, plain_http=True)
+    workload = stack.add_cluster(
+        "orders", image=f"{OFFICIAL}:1.0.0-rc1-candidate", max_nodes=None, plain_http=True
+    )
     workload.expose("application", ["10.0.0.0/8", "203.0.113.0/24"], type="NodePort")
     workload.expose("management", ["10.0.0.0/8"])
     AetherWorkload(stack, "twin", image=workload.image, cluster=workload.cluster, namespace="twin")

@@ -12,7 +12,7 @@ from aether_infra.config.cloud import ShutdownConfig
 from aether_infra.terraform.file_rules import FileRules
 
 AZURE_ZONES = "/subscriptions/s/resourceGroups/dns/providers/Microsoft.Network/dnsZones"
-STRICT_IMAGE = IMAGE.replace("alpha", "rc4")
+RC4_IMAGE = IMAGE.replace("alpha", "rc4")
 CASES: dict[str, tuple[dict[str, Any], dict[str, Any], list[str]]] = {
     "kubernetes.AetherWorkload": (
         {},
@@ -192,7 +192,7 @@ def test_the_rules_of_the_nodes_need_no_cloud() -> None:
         health=HealthCheck(timeout_seconds=10),
         settings={"dht": {"replication": {"target_rf": 3}}},
     )
-    assert {each.path for each in FileRules(cluster, STRICT_IMAGE).find_problems()} == {
+    assert {each.path for each in FileRules(cluster, RC4_IMAGE).find_problems()} == {
         "cloud.health.timeout_seconds",
         "cluster.ports.management",
         "cluster.version",
@@ -205,7 +205,7 @@ def test_a_reference_stops_only_the_rules_that_read_it() -> None:
     text = stack.add_variable("text").string_value
     workload = stack.add_cluster(
         "orders",
-        image=STRICT_IMAGE,
+        image=RC4_IMAGE,
         max_nodes=None,
         environment={"DB_PASSWORD": text},
         settings={"app-http": {"security_mode": "jwt", "jwks_url": text, "issuer": text, "audience": text}},
@@ -213,6 +213,5 @@ def test_a_reference_stops_only_the_rules_that_read_it() -> None:
         resources={"requests": {"memory": "8Gi"}, "limits": {"memory": text}},
         stop_seconds=stack.add_variable("seconds", "number").number_value,
     )
-    preview, reserved = list_warnings(workload)
-    assert "support is a preview" in preview
+    [reserved] = list_warnings(workload)
     assert reserved.startswith("pod_labels.aether-role: is reserved")

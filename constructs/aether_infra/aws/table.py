@@ -578,6 +578,11 @@ class AwsTable(CloudSection):
         return self.memory_mib if self.compute == "fargate" else super().node_memory_mib
 
     @property
+    def node_millicores(self) -> int | None:
+        """CPU available to an Aether node; None if unknown."""
+        return self.cpu * 1000 // 1024 if self.compute == "fargate" else super().node_millicores
+
+    @property
     def fargate_size(self) -> tuple[int, int]:
         """CPU units and MiB of the smallest task size that fits a node, or of the largest size if none does."""
         heap = self.config.node.heap_mib

@@ -1,16 +1,12 @@
-"""Packs the bundle. Its bytes are the same on every computer, or a laptop and a pipeline would restart the nodes.
+"""Packs the bundle of Aether 1.0.0-alpha."""
 
-The archive is not compressed, because the output of zlib depends on its implementation.
-"""
-
-import io
-import tarfile
 from functools import cache
 from hashlib import sha256
 from pathlib import Path
 from typing import Final
 
 from aether_infra.bundle.variables import generate_files
+from aether_infra.runtime.bundle import pack_files
 
 DIRECTORY: Final = Path(__file__).parent
 SUPERVISOR: Final = DIRECTORY / "supervisor"
@@ -31,14 +27,7 @@ def list_files() -> dict[str, bytes]:
 @cache
 def pack_bundle() -> bytes:
     """The bundle as a tar file."""
-    stream = io.BytesIO()
-    with tarfile.open(fileobj=stream, mode="w", format=tarfile.USTAR_FORMAT) as archive:
-        for name, content in sorted(list_files().items()):
-            entry = tarfile.TarInfo(name)
-            entry.size = len(content)
-            entry.mtime = 1_000_000_000  # GNU tar warns of a time before 1970, and of one in the future
-            archive.addfile(entry, io.BytesIO(content))
-    return stream.getvalue()
+    return pack_files(list_files())
 
 
 @cache

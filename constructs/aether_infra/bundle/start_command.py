@@ -1,8 +1,7 @@
 """The command of a node's container, which verifies the bundle and runs the supervisor in it."""
 
-from aether_infra.bundle.archive import digest_bundle
+from aether_infra.bundle.selection import digest_node_bundle, list_supervisor_arguments
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.node_settings import BUNDLE_PATH
 from aether_infra.cluster.scripts import render_template
 from aether_infra.cluster.tags import Role
@@ -24,14 +23,7 @@ def start_command(
         "bundle/unpack.sh.in",
         download=download,
         archive=archive,
-        digest=digest_bundle(),
+        digest=digest_node_bundle(cluster),
         arguments=" ".join(list_supervisor_arguments(cluster, role)),
     )
     return ["sh", "-c", script, "start-node", *cluster.command]
-
-
-def list_supervisor_arguments(cluster: AetherCluster, role: Role) -> list[str]:
-    """The arguments of `supervisor/start.sh`."""
-    dialect = cluster.release.dialect
-    repairs = "on" if cluster.has_repairs else "off"
-    return [role, dialect.name, repairs if dialect == ALPHA else "none"]

@@ -2,13 +2,12 @@
 
 import shlex
 from collections.abc import Mapping
-from itertools import dropwhile
 from typing import Final
 
 from attrs import fields
 
 from aether_infra.cluster import protocol
-from aether_infra.cluster.dialects import DIALECTS, Bug, Dialect
+from aether_infra.cluster.dialects import ALPHA, Bug, Dialect
 
 CONSTANTS: Final = {
     **{name: str(value) for name, value in vars(protocol).items() if name.isupper()},
@@ -23,10 +22,7 @@ def generate_files() -> dict[str, str]:
     return {
         "generated/protocol.sh": _render_shell("cluster/protocol.py", CONSTANTS),
         "generated/protocol.awk": f"# Generated from cluster/protocol.py.\nBEGIN {{\n{awk_assignments}}}\n",
-        **{
-            f"generated/api-{each.name}.sh": _render_shell("cluster/dialects.py", describe_api(each))
-            for each in DIALECTS
-        },
+        f"generated/api-{ALPHA.name}.sh": _render_shell("cluster/dialects.py", describe_api(ALPHA)),
     }
 
 
@@ -34,8 +30,7 @@ def describe_api(dialect: Dialect) -> dict[str, str]:
     """The shell variables that describe one dialect of the management API.
 
     A route is `API_<PURPOSE>`, such as `API_NODE_ROUTES`, with `%s` for the id. `API_PROBE` and the other fields follow
-    the same pattern; a flag, or a bug such as `API_DROPS_ROUTES`, is `yes` or empty. `API_DIALECT` is the name, and
-    `API_EARLIER_CONFIG_OVERRIDES` lists the other paths of that route in older dialects.
+    the same pattern; a flag, or a bug such as `API_DROPS_ROUTES`, is `yes` or empty. `API_DIALECT` is the name.
     """
     values = {name: path.replace("{}", "%s") for name, path in dialect.routes.by_purpose().items()}
     for each in fields(Dialect):
@@ -47,12 +42,8 @@ def describe_api(dialect: Dialect) -> dict[str, str]:
             case str() | int() as value:
                 values[each.name] = str(value)
     values |= {bug.name: "yes" if dialect.has(bug) else "" for bug in Bug}
-    older = dropwhile(lambda each: each.name != dialect.name, DIALECTS)
-    paths = {each.routes.config_overrides for each in older} - {"", dialect.routes.config_overrides}
-    values["earlier_config_overrides"] = " ".join(sorted(paths))
     values["dialect"] = dialect.name
-    variables = {f"API_{name.upper()}": value for name, value in values.items()}
-    return variables | {"UPDATES_IN_PLACE": "yes" if protocol.updates_in_place(dialect) else ""}
+    return {f"API_{name.upper()}": value for name, value in values.items()}
 
 
 def _render_shell(source: str, variables: Mapping[str, str]) -> str:

@@ -21,7 +21,7 @@ import tomli_w
 from aether_infra.cli.bundled import ROOT, read_demo
 from aether_infra.cli.options import CLOUD_NAME, FILE, load_preflight, output_option
 from aether_infra.clouds import CLOUDS, SECTIONS, load_config_text
-from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE, DEFAULT_RELEASE
 from aether_infra.cluster.networks import is_private
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.checks import Check, network
@@ -130,6 +130,10 @@ def command(
         given |= ask_for_domain()
     access = choose_access(class_, preflight, str(compute), given, admin_cidr, ask=ask)
     config = build_config(cloud, keep_management_private(cloud, access, given) | given)
+    if demo and config.release.name != DEFAULT_RELEASE.name:
+        raise click.UsageError(
+            f"the demo cannot run on Aether {config.release.name}: omit --demo, or use the default image"
+        )
     write_files(output, config, demo_files)
     print_next_steps(output, config, cloud)
 

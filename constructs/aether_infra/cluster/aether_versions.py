@@ -1,7 +1,6 @@
-"""The versions of Aether, grouped into lines that share their endpoints, requirements and features.
+"""The two releases of Aether that the nodes can run, and how an image or a version selects one.
 
-A line is either tested with real nodes, or is a preview based on Aether's documentation and sources
-(https://github.com/pragmaticalabs/pragmatica, aether/docs, as of 2026-12). `dialects.py` has their management APIs.
+`dialects.py` has their management APIs.
 """
 
 import re
@@ -9,21 +8,21 @@ from collections.abc import Mapping
 from math import inf
 from typing import Final
 
-from attrs import evolve, field, frozen
+from attrs import field, frozen
 
-from aether_infra.cluster.dialects import ALPHA, RC1, RC3, RC4, Dialect
-from aether_infra.cluster.restart_policy import RestartPolicy, WholeClusterRestarts
+from aether_infra.cluster.dialects import ALPHA, RC4, Dialect
+from aether_infra.cluster.restart_policy import RestartPolicy
 
 
 @frozen(kw_only=True)
 class Release:
-    """The endpoints, requirements and features of one line of Aether versions.
+    """The endpoints, requirements and features of one release of Aether.
 
     The class is unrelated to the release of an application.
     """
 
     name: str
-    """Name of the line."""
+    """The version without its patch number: `1.0-alpha` or `1.0-rc4`."""
     dialect: Dialect = ALPHA
     """The expected management API. If a node can be probed, `dialects.identify` takes precedence."""
     liveness_path: str = "/health/live"
@@ -39,9 +38,6 @@ class Release:
     rejoin_seconds: int = 0
     """How long a restarted core node must wait, for the others to drop its previous process. If 0, core nodes
     can also start simultaneously."""
-    fresh_ids: bool = False
-    """Whether core nodes run in slots: each process gets a new id, and every update or repair restarts the whole
-    cluster. The known lines do so unless their dialect has `reuses_ids`."""
     workers: bool = True
     """Whether the cluster can have workers. They need `java/StandaloneAgent.java`, which knows only one version."""
     has_forward_timeout: bool = False
@@ -50,53 +46,42 @@ class Release:
     """Whether a core node can be drained and then reactivated."""
     tls: bool = True
     """Whether nodes can use TLS (`cluster.tls`)."""
-    strict_settings: bool = False
-    """Whether a node exits on a setting that it cannot honor, and has a separate `[management] security_mode`."""
     environment: Mapping[str, str] = field(factory=dict)
     """Additional environment variables that the node reads."""
-    tested: bool = True
-    """Whether this project is tested with real nodes of this line. If not, support is a preview."""
 
     @property
     def restart_policy(self) -> RestartPolicy:
         """How the core nodes are updated and repaired."""
-        return WholeClusterRestarts() if self.fresh_ids else RestartPolicy()
+        return RestartPolicy()
 
     def slot_of(self, node_id: str) -> str:
         """The stable name of a node, such as `node-1`, from the id that Aether reports, such as `node-1-r5f3a09c1`."""
         return self.restart_policy.stable_name(node_id)
 
 
-_PREVIEW: Final = Release(
-    name="1.0-rc1",
-    dialect=RC1,
-    rejoin_seconds=25,
+DEFAULT_RELEASE: Final = Release(
+    name="1.0-alpha",
+    rejoin_seconds=25,  # the others need 18 to 20 s
+    has_forward_timeout=True,
+    node_port_path="/health/",
+    tls=False,
+    # By default, a new node retries its state sync every 5 s. The first two core nodes then start voting seconds apart,
+    # and often deadlock without a leader. A node that receives a change before it has synced never becomes active.
+    environment={"SYNC_RETRY_INTERVAL_MS": "50"},
+)
+"""Assumed if neither the image tag nor `cluster.version` specifies the version."""
+RC4_RELEASE: Final = Release(
+    name="1.0-rc4",
+    dialect=RC4,
+    node_port_path="/health/",
     workers=False,
     draining=False,  # a drain terminates the process, and cannot be undone
-    tested=False,
 )
-_LINES: Final = (
-    Release(
-        name="1.0-alpha",
-        rejoin_seconds=25,  # the others need 18 to 20 s
-        has_forward_timeout=True,
-        node_port_path="/health/",
-        tls=False,
-        # By default, a new node retries its state sync every 5 s. The first two core nodes then start voting seconds
-        # apart, and often deadlock without a leader. A node that receives a change before it has synced never becomes
-        # active.
-        environment={"SYNC_RETRY_INTERVAL_MS": "50"},
-    ),
-    _PREVIEW,
-    evolve(_PREVIEW, name="1.0-rc3", dialect=RC3),
-    evolve(_PREVIEW, name="1.0-rc4", dialect=RC4, rejoin_seconds=0, strict_settings=True),
-)
-RELEASES: Final = tuple(evolve(line, fresh_ids=not line.dialect.reuses_ids) for line in _LINES)
-"""Every line, oldest first."""
-DEFAULT_RELEASE: Final = RELEASES[0]
-"""Assumed if neither the image tag nor `cluster.version` specifies the version."""
+"""The `Release` of Aether 1.0.0-rc4, for an image whose tag does not name its version."""
+RELEASES: Final = (DEFAULT_RELEASE, RC4_RELEASE)
+RC4_VERSION: Final = "1.0.0-rc4"
 DEFAULT_VERSION: Final = "1.0.0-alpha"
-"""The only version whose internals our Java agents know."""
+"""The version in the default image."""
 DEFAULT_IMAGE: Final = f"ghcr.io/pragmaticalabs/aether-node:{DEFAULT_VERSION}"
 """The image that this project is tested with."""
 OFFICIAL_IMAGE: Final = re.compile(r"(?:^|/)pragmaticalabs/aether-node[:@]")
@@ -106,9 +91,23 @@ MOVING_TAG: Final = re.compile(r"(?:^|/)pragmaticalabs/aether-node(?::(latest|[^
 
 
 def find_release(version: str) -> Release | None:
-    """The line of a version such as `1.0.0-alpha`, or of a line's name; None if no line has that version."""
+    """The release as which a version, or a release's name, is run; None if it is too old.
+
+    Any version after 1.0.0-alpha is run as 1.0.0-rc4. `explain_other_version` says whether that is supported.
+    """
     order = _order(version)
-    return next((release for release in reversed(RELEASES) if _order(release.name) <= order), None)
+    first = _order(DEFAULT_VERSION)
+    if order < first:
+        return None
+    return DEFAULT_RELEASE if order == first else RC4_RELEASE
+
+
+def explain_other_version(version: str) -> str:
+    """Why the repairs do not fit a version, as the end of a sentence; empty if they do, or if it is too old."""
+    # Upstream first published 1.0.0-alpha under the tag 1.0.0-rc1-candidate.
+    if not find_release(version) or re.fullmatch(r"v?1\.0(?:\.0)?-(?:alpha|rc1-candidate|rc4)", version):
+        return ""
+    return f"selects Aether {version}, but the supported versions are {RC4_VERSION} and {DEFAULT_VERSION}"
 
 
 def is_version(text: str) -> bool:
@@ -142,7 +141,7 @@ def _order(version: str) -> tuple[float, ...]:
 
 
 def release_of_image(image: str) -> Release | None:
-    """The line that the tag of an official Aether image names; None for any other image."""
+    """The release that the tag of an official Aether image names; None for any other image."""
     return find_release(official_tag(image))
 
 

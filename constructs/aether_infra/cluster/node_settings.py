@@ -23,10 +23,9 @@ CA_KEY: Final = "ca_certificates"
 """Our key of a datasource: the certificates, in PEM format, against which the repairs verify its server."""
 RESERVED_VARIABLES: Final = frozenset({
     *KEY_VARIABLES, *ACCESS_VARIABLES,
-    "AETHER_CLUSTER_NAME", "AETHER_ROLE", "CLUSTER_PEERS", "CLUSTER_PORT", "CORE_MAX", "DRAIN_SECONDS",
-    "GENESIS_VOTERS", "HEALTH_PORT", "INTERVAL_SECONDS", "JAVA_OPTS", "JDK_JAVA_OPTIONS", "LIVENESS_PATH",
-    "MANAGEMENT_PORT", "NODE_ID", "NODE_SETTINGS", "PEERS", "READINESS_PATH", "REJOIN_SECONDS",
-    "SLOT_VARIABLES", "START_SECONDS",
+    "AETHER_CLUSTER_NAME", "AETHER_INFRA_APPLICATION_PORT", "AETHER_ROLE", "CLUSTER_PEERS", "CLUSTER_PORT", "CORE_MAX",
+    "DRAIN_SECONDS", "HEALTH_PORT", "INTERVAL_SECONDS", "JAVA_OPTS", "JDK_JAVA_OPTIONS", "LIVENESS_PATH",
+    "MANAGEMENT_PORT", "NODE_ID", "NODE_SETTINGS", "PEERS", "READINESS_PATH", "REJOIN_SECONDS", "START_SECONDS",
     "DOCKER_CONFIG", "ENGINE", "ETC", "IFS", "IMAGE", "PATH", "REGISTRY_AUTH_FILE",
 })  # fmt: skip
 """Environment variables that Aether Infra sets on a node and, in the last line, those that start a VM's container."""
@@ -49,18 +48,22 @@ def render_settings_file(
         seconds = idle_timeout_seconds + FORWARD_MARGIN_SECONDS
         defaults["app-http"] = {"forward_timeout": f"{seconds}s"}
     fixed: dict[str, Mapping[str, Any]] = {
-        "cluster": {"nodes": nodes, **release.restart_policy.cluster_settings},
+        "cluster": {"nodes": nodes},
         "app-http": {"enabled": True, "port": port},
     }
-    names = sorted({*settings, *defaults, *fixed})  # so that reordering a file restarts no node
-    tables = {
-        name: {**defaults.get(name, {}), **settings.get(name, {}), **fixed.get(name, {})}
-        for name in names
-        if name != "cloud"  # that table would make the node provision VMs itself
-    }
+    # The table `[cloud]` would make the node provision VMs itself.
+    tables = merge_settings(defaults, {name: settings[name] for name in settings if name != "cloud"}, fixed)
     if "database" in tables:
         tables["database"] = _move_certificates(tables["database"])
     return tomli_w.dumps(tables)
+
+
+def merge_settings(*layers: Mapping[str, Mapping[str, Any]]) -> dict[str, dict[str, Any]]:
+    """Merge the tables of a node's `aether.toml` key by key. A later layer takes precedence."""
+    names = sorted({name for layer in layers for name in layer})  # so that reordering a file restarts no node
+    return {
+        name: {key: value for layer in layers for key, value in layer.get(name, {}).items()} for name in names
+    }
 
 
 def _move_certificates(datasource: Mapping[str, Any]) -> dict[str, Any]:

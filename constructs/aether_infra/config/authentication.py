@@ -1,4 +1,4 @@
-"""Rejects the settings in `[app-http]` and `[management]` with which the nodes would admit the wrong callers.
+"""Rejects the settings in `[app-http]` with which the nodes would admit the wrong callers.
 
 Sources, in https://github.com/pragmaticalabs/pragmatica at 1.0.0-alpha and as of 2026-11: ConfigLoader.java,
 SecurityMode.java, JwksUrl.java, JwtKeyMode.java and AppHttpServer.java.
@@ -8,11 +8,11 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.access_checks import explain_missing_repairs
 from aether_infra.config.cluster_facts import (
     APPLICATION_MODE,
-    MANAGEMENT_MODE,
     ClusterFacts,
     read_mode,
     read_setting,
@@ -23,6 +23,7 @@ from aether_infra.config.problems import join_path, suggest
 from aether_infra.config.unknown_keys import MAX_SUGGESTIONS, aether_keys
 from aether_infra.errors import Problem
 from aether_infra.messages.wording import KeyName, Text
+from aether_infra.runtime.settings import APP_HTTP_KEYS
 
 TABLE: Final = "app-http"
 JWKS_URL: Final = re.compile(
@@ -31,6 +32,9 @@ JWKS_URL: Final = re.compile(
 COGNITO_ADVICE: Final = (
     "For Cognito's access tokens, use the app client's id, with audience_claim = \"client_id\""
 )
+PUBLIC_ADVICE: Final = Text(
+    "for public applications, remove security_mode, and list the routes in ", KeyName("cloud.public_routes")
+)
 TOKEN_KEYS: Final = ("jwks_url", "issuer", "audience", "audience_claim", "role_claim")
 """The keys that only the mode `jwt` reads."""
 
@@ -38,66 +42,45 @@ TOKEN_KEYS: Final = ("jwks_url", "issuer", "audience", "audience_claim", "role_c
 def find_authentication_errors(facts: ClusterFacts) -> Iterator[Problem]:
     """Yield the problems with the security modes and the settings for tokens."""
     yield from _check_keys(facts)
-    yield from _check_modes(facts)
+    yield from _check_mode(facts)
     if read_mode(facts.cluster.settings, APPLICATION_MODE) == "jwt":
         yield from _check_signing_keys(facts)
         yield from _check_claims(facts)
 
 
 def _check_keys(facts: ClusterFacts) -> Iterator[Problem]:
-    """A node ignores an unknown key, so a typo would turn off a check. A preview has keys that we do not know."""
+    """A node ignores an unknown key, so a typo would turn off a check."""
     table = facts.cluster.settings.get(TABLE, {})
     known = [*keys_of(AppHttpConfig), *aether_keys([TABLE])]
+    if facts.cluster.release.dialect != ALPHA:
+        known += APP_HTTP_KEYS
     for name in table.keys() - known:
         hint = suggest(name, known) if len(table) <= MAX_SUGGESTIONS else ""
-        if not facts.cluster.release.strict_settings:
-            yield Problem(
-                join_path(TABLE, name), "unknown key", hint or f"valid keys: {', '.join(sorted(known))}"
-            )
-        elif hint:
-            yield Problem(join_path(TABLE, name), "unknown key", hint)
+        yield Problem(
+            join_path(TABLE, name), "unknown key", hint or f"valid keys: {', '.join(sorted(known))}"
+        )
 
 
-def _check_modes(facts: ClusterFacts) -> Iterator[Problem]:
-    settings = facts.cluster.settings
-    is_strict = facts.cluster.release.strict_settings
-    mode = read_mode(settings, APPLICATION_MODE)
-    management = read_mode(settings, MANAGEMENT_MODE) if is_strict else ""
+def _check_mode(facts: ClusterFacts) -> Iterator[Problem]:
+    mode = read_mode(facts.cluster.settings, APPLICATION_MODE)
     if mode == "variable":
         message = "must not be a variable or a reference, whose value could turn off authentication"
         yield Problem(APPLICATION_MODE, message, 'write "api-key" or "jwt"')
-    elif mode == "none" and not management:
-        yield Problem(
-            APPLICATION_MODE, "also disables authentication for the management API", _advise_public(facts)
-        )
-    elif mode not in {"", "none", "api-key", "jwt"}:
+    elif mode == "none":
+        yield Problem(APPLICATION_MODE, "also disables authentication for the management API", PUBLIC_ADVICE)
+    elif mode not in {"", "api-key", "jwt"}:
         yield Problem(APPLICATION_MODE, "is not a known mode", 'use "api-key" or "jwt"')
-    if management not in {"", "api-key"}:
-        message = 'must be "api-key", because whoever can call the management API can run code on the nodes'
-        yield Problem(MANAGEMENT_MODE, message)
-
-
-def _advise_public(facts: ClusterFacts) -> Text:
-    if facts.cluster.release.strict_settings:
-        return Text('for public applications, use "none", and set management.security_mode = "api-key"')
-    return Text(
-        "for public applications, remove security_mode, and list the routes in ",
-        KeyName("cloud.public_routes"),
-    )
 
 
 def _check_signing_keys(facts: ClusterFacts) -> Iterator[Problem]:
     settings = facts.cluster.settings
     path = f"{TABLE}.jwks_url"
     url = str(read_setting(settings, path) or "").strip()
-    has_static_key = facts.cluster.release.strict_settings and read_setting(
-        settings, f"{TABLE}.jwt_algorithm"
-    )
     is_unknown = url.startswith("${") and (
         url.startswith("${env:") or contains_token(url)
     )  # The node checks it.
-    if not url and not has_static_key:
-        hint = Text("set it to the URL of your identity provider's signing keys. Or, ", _advise_public(facts))
+    if not url:
+        hint = Text("set it to the URL of your identity provider's signing keys. Or, ", PUBLIC_ADVICE)
         yield Problem(path, 'is required with security_mode = "jwt"', hint)
     elif url and not is_unknown and not JWKS_URL.fullmatch(url):
         message = "must start with https://, because whoever replaces the signing keys can forge any token"

@@ -21,10 +21,8 @@ from aether_infra.config.access_checks import find_access_warnings
 from aether_infra.config.authentication import find_unused_token_keys
 from aether_infra.config.cloud import MEASURED_START_SECONDS, warn_of_mutable_tag
 from aether_infra.config.cluster_facts import (
-    APPLICATION_MODE,
     MANAGEMENT_MODE,
     ClusterFacts,
-    read_mode,
     read_setting,
 )
 from aether_infra.config.database_warnings import find_database_warnings
@@ -76,21 +74,14 @@ def _warn_of_image(facts: ClusterFacts) -> Iterator[Problem]:
 
 @warning
 def _warn_of_disabled_repairs(facts: ClusterFacts) -> Iterator[Problem]:
-    if not facts.cluster.repairs and facts.cluster.release.dialect == ALPHA:
-        message = "is off, so role checks can be skipped, transactions can hang, and events and requests can be lost"
-        yield Problem("cloud.repairs", message, "remove it, unless you run another build of Aether")
-
-
-@warning
-def _warn_of_preview(facts: ClusterFacts) -> Iterator[Problem]:
-    release = facts.cluster.release
-    if not release.tested:
-        message = (
-            f"Aether {release.name} support is a preview, based on upstream's sources and untested: "
-            "every update, resize or repair of a core node restarts the whole cluster"
-        )
-        hint = "see `aether-infra docs previews`"
-        yield Problem("cluster.version" if facts.has_version else "cloud.image", message, hint)
+    if facts.cluster.repairs:
+        return
+    message = (
+        "is off, so role checks can be skipped, transactions can hang, and events and requests can be lost"
+    )
+    if facts.cluster.release.dialect != ALPHA:
+        message = "is off, so the cluster can stop accepting writes when its leader fails"
+    yield Problem("cloud.repairs", message, "remove it, unless you run another build of Aether")
 
 
 @warning
@@ -112,7 +103,7 @@ def _warn_of_few_jar_copies(facts: ClusterFacts) -> Iterator[Problem]:
     """The table replaces the one that `set_replication_factor` of the supervisor would add."""
     cluster = facts.cluster
     table = read_setting(cluster.settings, "dht.replication")
-    if not cluster.release.restart_policy.is_rolling or not isinstance(table, Mapping):
+    if cluster.release.dialect != ALPHA or not isinstance(table, Mapping):
         return
     if table.get("target_rf", DEFAULT_JAR_COPIES) in range(1, cluster.core_nodes):
         message = "keeps each JAR on only some core nodes, so an update that adds core nodes can hang"
@@ -123,10 +114,7 @@ def _warn_of_few_jar_copies(facts: ClusterFacts) -> Iterator[Problem]:
 def _warn_of_security_modes(facts: ClusterFacts) -> Iterator[Problem]:
     settings = facts.cluster.settings
     release = facts.cluster.release
-    if read_mode(settings, APPLICATION_MODE) == "none":
-        hint = "verify that the management API still requires a key: older builds ignore [management]"
-        yield Problem(APPLICATION_MODE, "disables authentication for the applications", hint)
-    if read_setting(settings, MANAGEMENT_MODE) is not None and not release.strict_settings:
+    if read_setting(settings, MANAGEMENT_MODE) is not None:
         yield Problem(MANAGEMENT_MODE, f"has no effect with Aether {release.name}", "remove it")
     yield from find_unused_token_keys(facts)
 

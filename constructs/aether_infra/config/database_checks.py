@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.node_settings import CA_KEY
+from aether_infra.config.access_checks import explain_missing_repairs
 from aether_infra.config.cluster_facts import ClusterFacts
 from aether_infra.config.datasources import HINT, LOOPBACK, UNKNOWN, Datasource, list_datasources
 from aether_infra.config.problems import join_words, show
@@ -29,6 +29,12 @@ def find_database_errors(facts: ClusterFacts) -> Iterator[Problem]:
     """Yield the unsafe settings of each datasource."""
     has_repairs = facts.cluster.has_repairs
     for source in list_datasources(facts.cluster):
+        is_ours = source.path == "database" and facts.database_connections is not None
+        if is_ours and not has_repairs and source.table.keys() & {"async_url", CA_KEY}:
+            # The user has not written these keys, and RDS accepts no plain text.
+            reason = explain_missing_repairs(facts.cluster.release, repairs=facts.cluster.repairs)
+            yield Problem(facts.path("database"), f"connects with verified TLS, which {reason}")
+            continue
         if "async_url" in source.table:
             yield from _check_parameters(source) if has_repairs else _check_plain_text(source)
         if CA_KEY in source.table and not has_repairs:
@@ -37,9 +43,8 @@ def find_database_errors(facts: ClusterFacts) -> Iterator[Problem]:
         elif CA_KEY in source.table:
             yield from _check_certificates(source)
             yield from _check_use_of_ca(source)
-        if facts.cluster.release.dialect == ALPHA:
-            yield from _check_ignored_keys(source)
-            yield from _check_address(source)
+        yield from _check_ignored_keys(source)
+        yield from _check_address(source)
 
 
 def _names_loopback(source: Datasource) -> bool:
@@ -111,7 +116,7 @@ def _check_ignored_keys(source: Datasource) -> Iterator[Problem]:
         yield Problem(f"{path}.properties", "is ignored by both drivers", "use the parameters of the URL")
     if "async_url" in table:
         for name in sorted(table.keys() & {"jdbc_url", "r2dbc_url"}):
-            message = "selects no driver beside async_url, but replaces its host and database"
+            message = "selects no driver beside async_url, but can replace its host and database"
             yield Problem(f"{path}.{name}", message, "keep only one URL")
     elif "r2dbc_url" in table and "jdbc_url" not in table:
         message = "selects no driver, so JDBC would connect without its parameters"

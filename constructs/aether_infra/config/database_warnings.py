@@ -8,7 +8,6 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from aether_infra.cluster.aether_versions import OFFICIAL_IMAGE
-from aether_infra.cluster.dialects import ALPHA
 from aether_infra.config.cluster_facts import ClusterFacts
 from aether_infra.config.datasources import HINT, LOOPBACK, URL_KEYS, Datasource, list_datasources
 from aether_infra.config.problems import join_words
@@ -33,12 +32,12 @@ https://www.postgresql.org/docs/17/runtime-config-connection.html"""
 
 
 def find_database_warnings(facts: ClusterFacts) -> Iterator[Problem]:
-    """Yield the warnings about each datasource. Only the drivers of 1.0.0-alpha are known."""
+    """Yield the warnings about each datasource."""
     cluster = facts.cluster
     for source in list_datasources(cluster):
         if not (cluster.command or facts.may_have_sidecars):  # Both can run a proxy.
             yield from _check_hosts(source)
-        if cluster.release.dialect != ALPHA or not source.table.keys() & {"host", *URL_KEYS}:
+        if not source.table.keys() & {"host", *URL_KEYS}:
             continue
         if cluster.has_workers:
             known = facts.database_connections if source.path == "database" else None

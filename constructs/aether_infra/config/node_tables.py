@@ -62,7 +62,7 @@ NAMESPACE: Final = string(
     r"[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?", "1 to 63 lowercase letters, digits and hyphens", "aether"
 )
 VERSION: Final = Check(
-    description='an Aether version, such as "1.0.0-rc1"',
+    description='an Aether version, such as "1.0.0-rc4"',
     accepts=lambda value: isinstance(value, str) and is_version(value),
     json_schema={"type": "string"},
 )

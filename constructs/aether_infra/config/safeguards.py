@@ -7,7 +7,10 @@ owner needs those most when the cluster is unsafe.
 import re
 import sys
 from collections.abc import Iterator
+from typing import Final
 
+from aether_infra.cluster.aether_versions import explain_other_version, official_tag
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.networks import NOBODY
 from aether_infra.cluster.request_limit import TIMEOUT_VARIABLE
 from aether_infra.cluster.tokens import contains_token
@@ -20,6 +23,12 @@ from aether_infra.config.problems import find_secrets, join_words
 from aether_infra.config.reachability import ACCEPT_PLAIN_HTTP, advise_tunnel
 from aether_infra.errors import Problem
 from aether_infra.messages.wording import Phrase, Text
+from aether_infra.runtime.settings import find_setting_errors
+
+OTHER_BUILD: Final = Text(
+    "use one of those. To try another build without the repairs, ",
+    Phrase(file="set repairs = false in [cloud]", construct="pass repairs=False"),
+)
 
 
 def find_unsafe_settings(facts: ClusterFacts) -> Iterator[Problem]:
@@ -28,6 +37,14 @@ def find_unsafe_settings(facts: ClusterFacts) -> Iterator[Problem]:
         yield from rule(facts)
     yield from find_authentication_errors(facts)
     yield from find_database_errors(facts)
+    if facts.cluster.release.dialect != ALPHA:
+        yield from find_setting_errors(facts.cluster)
+
+
+@safeguard
+def _check_version(facts: ClusterFacts) -> Iterator[Problem]:
+    if facts.cluster.repairs and (reason := explain_other_version(official_tag(facts.image))):
+        yield Problem("cloud.image", reason, OTHER_BUILD)
 
 
 @safeguard

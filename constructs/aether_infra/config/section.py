@@ -247,6 +247,13 @@ class CloudSection(Table):
         return self.vm_memory_mib and self.vm_memory_mib - SYSTEM_MEMORY_MIB
 
     @property
+    def node_millicores(self) -> int | None:
+        """CPU available to an Aether node; None if unknown."""
+        if self.in_kubernetes:
+            return self.config.node.resources.millicores
+        return self.vcpus and self.vcpus * 1000
+
+    @property
     def secrets(self) -> Mapping[str, str]:
         """`[cloud.secrets]` on the active cloud; empty on the others."""
         return self.config.cloud.secrets if self.config.cloud.provider == self.cloud else {}

@@ -9,6 +9,7 @@ from attrs import evolve
 
 from aether_infra.cluster.aether_versions import DEFAULT_RELEASE, DEFAULT_VERSION
 from aether_infra.cluster.cluster import CORE_NODES, AetherCluster
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.memory import (
     MIN_HEAP_MIB,
     SMALL_HEAP_MIB,
@@ -30,7 +31,14 @@ from aether_infra.config.secret_detection import names_secret
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import Problem
 from aether_infra.messages.wording import Phrase, Text
+from aether_infra.runtime.size import find_shortages
 
+VM_SIZE_KEYS: Final = ("instance_type", "machine_type", "vm_size", "droplet_size")
+SIZE_KEYS: Final = {
+    "cpu": ("cpu", "ocpus", *VM_SIZE_KEYS),
+    "memory": ("memory_mib", "memory_gib", *VM_SIZE_KEYS),
+}
+"""The keys that size a task or a VM, on any cloud."""
 MAX_TAGS: Final = 40
 """Maximum number of tags. Most clouds allow 50, and Aether Infra needs some for itself."""
 
@@ -70,6 +78,20 @@ def _check_heap(section: CloudSection) -> Iterator[Problem]:
         yield Problem(
             "node.heap", f"does not fit in the {memory} MiB of memory that a node has on {section.cloud}"
         )
+
+
+@safeguard
+def _check_node_size(section: CloudSection) -> Iterator[Problem]:
+    if section.config.release.dialect == ALPHA:
+        return
+    keys = keys_of(type(section))
+    for resource, message in find_shortages(section.node_millicores, section.node_memory_mib):
+        if section.in_kubernetes:
+            yield Problem(f"node.resources.{resource}_limit", message, "raise it")
+        else:
+            names = (name for name in SIZE_KEYS[resource] if name in keys)
+            name = next(name for name in names if keys[name].applies_to(section.compute))
+            yield section.problem(name, message, "choose a larger size")
 
 
 @rule

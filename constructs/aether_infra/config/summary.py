@@ -13,8 +13,9 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from aether_infra.bundle.archive import digest_bundle
+from aether_infra.bundle.selection import digest_node_bundle, node_environment
 from aether_infra.cluster.cluster import HEAP_PLACEHOLDER, AetherCluster, read_access_lists
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.node_settings import RESERVED_VARIABLES
 from aether_infra.cluster.request_limit import LIMIT_VARIABLE, TIMEOUT_VARIABLE
 from aether_infra.cluster.tokens import contains_token
@@ -34,6 +35,8 @@ HIDDEN: Final = "(hidden) "
 DIGEST_LENGTH: Final = 16
 
 IMAGE: Final = "image"
+RELEASE: Final = "release of Aether"
+"""Its value is the release's name. The subject is absent for 1.0.0-alpha, and for the previews of 0.15.0."""
 HEAP: Final = "heap"
 SCRIPTS: Final = "scripts"
 """Its value stands for the bundle."""
@@ -97,11 +100,12 @@ def summarize_nodes(
     cluster: AetherCluster, image: str, secrets: Mapping[str, str], config: AetherConfig | None = None
 ) -> Facts:
     """What the nodes run with, on any compute type. `config` is the file that the cluster comes from, if any."""
-    environment = cluster.environment(peers="")
+    environment = node_environment(cluster, peers="")
     scripts = [SCRIPTS, WORKER_SCRIPTS] if cluster.has_workers else [SCRIPTS]
     return {
         IMAGE: Fact(image, is_shown=True),
-        **dict.fromkeys(scripts, Fact(digest_bundle(), is_shown=False)),
+        **({} if cluster.release.dialect == ALPHA else {RELEASE: Fact(cluster.release.name, is_shown=True)}),
+        **dict.fromkeys(scripts, Fact(digest_node_bundle(cluster), is_shown=False)),
         **({REPAIRS: Fact(HAS_REPAIRS, is_shown=True)} if cluster.has_repairs else {}),
         **summarize_java_options(environment["JAVA_OPTS"], _find_resolved_options(config) if config else ()),
         **summarize_settings(environment["NODE_SETTINGS"]),

@@ -7,17 +7,21 @@ from collections.abc import Iterator
 
 from aether_infra.cluster.access_lists import ACCESS_LISTS
 from aether_infra.cluster.aether_versions import (
+    RC4_RELEASE,
     explain_no_workers,
+    explain_other_version,
     explain_unsupported,
     find_release,
+    official_tag,
     release_of_image,
 )
 from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.saturation import advise_scaling
 from aether_infra.config.access_checks import explain_missing_repairs
 from aether_infra.config.aether_config import AetherConfig
-from aether_infra.config.keys import for_constructs, rule, warning
+from aether_infra.config.keys import for_constructs, rule, safeguard
 from aether_infra.config.problems import show
+from aether_infra.config.safeguards import OTHER_BUILD
 from aether_infra.errors import Problem
 from aether_infra.messages.wording import Phrase, Text
 
@@ -38,9 +42,24 @@ def _check_release(config: AetherConfig) -> Iterator[Problem]:
         yield Problem(
             "cluster.tls", f"is not supported with Aether {config.release.name}: {reason}", "remove it"
         )
-    if config.release.strict_settings and config.has_key("dht.replication.target_rf"):
-        message = f"was removed in Aether {config.release.name}, and the nodes would not start"
-        yield Problem("dht.replication.target_rf", message, "remove it")
+
+
+@safeguard
+def _check_other_version(config: AetherConfig) -> Iterator[Problem]:
+    is_reported = explain_other_version(official_tag(config.cloud.image or ""))  # by `safeguards.py`
+    reason = explain_other_version(config.cluster.version or "")
+    if reason and config.cloud.repairs and not is_reported:
+        yield Problem("cluster.version", reason, OTHER_BUILD)
+
+
+@safeguard
+def _check_liveness_path(config: AetherConfig) -> Iterator[Problem]:
+    release = config.release
+    if release.dialect != ALPHA and release.liveness_path != RC4_RELEASE.liveness_path:
+        message = (
+            f"is not supported with Aether {release.name}, whose supervisor responds to the liveness probe"
+        )
+        yield Problem("cloud.health.liveness_path", message, "remove it")
 
 
 @rule
@@ -75,10 +94,3 @@ def _check_access_lists(config: AetherConfig) -> Iterator[Problem]:
     for path in filter(config.raw_value, (f"cloud.{each.name}" for each in ACCESS_LISTS)):
         if reason := explain_missing_repairs(config.release, repairs=cloud.repairs):
             yield Problem(path, reason)
-
-
-@warning
-def _warn_of_unused_repairs(config: AetherConfig) -> Iterator[Problem]:
-    if config.has_key("cloud.repairs") and config.release.dialect != ALPHA:
-        message = f"has no effect: nodes of Aether {config.release.name} never load the repairs"
-        yield Problem("cloud.repairs", message, "remove it")

@@ -1,17 +1,19 @@
 """Finds which core nodes a plan stops or restarts, and whether the quorum survives."""
 
-from collections.abc import Iterator, Mapping
+import re
+from collections.abc import Iterator
 from itertools import pairwise
 from shlex import quote
 from typing import Final
 
-from aether_infra.cluster.markers import PROTECTED_SINCE, RESTARTED_AT, RETIRING, SLOTS
+from aether_infra.cluster.markers import PROTECTED_SINCE, RELEASE_SINCE, RETIRING
 from aether_infra.cluster.membership import quorum_of
 from aether_infra.cluster.resource_types import argument_has_role, core_node_types, has_role
-from aether_infra.cluster.restart_policy import REPAIR_COMMAND
 from aether_infra.cluster.tags import SPOT_POOL, SYSTEM_POOL, find_pool_label
+from aether_infra.config.summary import RELEASE
 from aether_infra.review.finding import Effect, Finding, describe_deletion, destructive, note
 from aether_infra.review.plan import Plan, ResourceChange, find_attribute
+from aether_infra.review.summaries import compare_summaries
 
 HOW_TO_SHRINK: Final = (
     ". To remove core nodes, deploy with cloud.retiring_nodes = 2 first (see `aether-infra docs scale`)"
@@ -28,35 +30,41 @@ def find_retired_nodes(plan: Plan, *, after_apply: bool = False) -> frozenset[st
 def review_core_nodes(plan: Plan) -> Iterator[Finding]:
     """Yield the findings about core nodes, on any compute type."""
     findings = list(_review_changes(plan))
-    if not any(_read_input(each) == SLOTS for each in plan.resource_changes):
+    if not changes_release(plan):
         yield from findings
         return
-    if trips_restart_guard(plan) and not any(each.effect == "restart" for each in findings):
-        findings.append(note("restart", "the version of Aether changes, or the last update did not finish"))
-    for finding in findings:
-        yield _as_whole_restart(finding) if finding.effect == "restart" else finding
-
-
-def trips_restart_guard(plan: Plan) -> bool:
-    """Whether Terraform accepts the plan only with the override. See `terraform/restart_guard.py`."""
-    changes = plan.resource_changes
-    was_protected = any(PROTECTED_SINCE in _read_input(each) and not each.creates for each in changes)
-    return was_protected and any(RESTARTED_AT in _read_input(each) and each.creates for each in changes)
-
-
-def _read_input(change: ResourceChange) -> Mapping[str, object]:
-    """The planned input of a `terraform_data` resource; empty for any other resource."""
-    found = find_attribute(change.change.after, ["input"]) if change.type == "terraform_data" else None
-    return found if isinstance(found, dict) else {}
-
-
-def _as_whole_restart(finding: Finding) -> Finding:
+    restarts = [each for each in findings if each.effect == "restart"]
+    yield from (each for each in findings if each not in restarts)
     message = (
-        f"{finding.message}. On this Aether version a core node cannot rejoin, so the whole cluster must "
-        "restart: the applications are down for several minutes, and stream records and entity state are lost. "
-        f"If the cluster is degraded afterwards, run {REPAIR_COMMAND}"
+        "the new nodes cannot join those that run now, because the release of Aether or its supervisor changes. The "
+        "whole cluster restarts, and the applications are down until you deploy them again: see `aether-infra docs rc4`"
     )
-    return Finding(kind="quorum", message=message, addresses=finding.addresses)
+    addresses = tuple(address for each in restarts for address in each.addresses)
+    yield Finding(kind="quorum", message=message, addresses=addresses)
+
+
+def changes_release(plan: Plan) -> bool:
+    """Whether a plan changes the release of a cluster that exists."""
+    if any(
+        each.before and each.before.get(RELEASE) != each.after.get(RELEASE)
+        for each in compare_summaries(plan)
+    ):
+        return True
+    # A plan that `terraform/release_guard.py` has rejected has no summaries.
+    protected = _find_owners(plan, PROTECTED_SINCE, creates=False)
+    return bool(protected & _find_owners(plan, RELEASE_SINCE, creates=True))
+
+
+def _find_owners(plan: Plan, key: str, *, creates: bool) -> set[str]:
+    """The start of the addresses of each cluster that has a new, or an existing, resource of the release guard."""
+    return {
+        re.sub(r"(?:protected|release)-since\w*$", "", each.address)
+        for each in plan.resource_changes
+        if each.type == "terraform_data"
+        and each.creates == creates
+        and isinstance(values := find_attribute(each.change.after, ["input"]), dict)
+        and key in values
+    }
 
 
 def _review_changes(plan: Plan) -> Iterator[Finding]:

@@ -13,7 +13,7 @@ from aether_infra.terraform.addresses import Port
 from aether_infra.terraform.argument_checks import find_item_problems
 from aether_infra.terraform.cluster_construct import ClusterConstruct
 from aether_infra.terraform.pinning import pin_ports
-from aether_infra.terraform.restart_guard import guard_restarts
+from aether_infra.terraform.release_guard import guard_release
 
 
 class CloudCluster(ClusterConstruct):
@@ -76,7 +76,7 @@ class CloudCluster(ClusterConstruct):
                 self._pin_settings()
         self._pin_account()
         if self.protect:
-            guard_restarts(self, self.cluster)
+            guard_release(self, self.cluster, runs_nodes=self._COMPUTE_TYPE.runs_nodes)
         super()._finish(*parts, network=network)
         if self._COMPUTE_TYPE.on_kubernetes and self._has_node_arguments:
             self._at_synthesis(self._warn_without_workload)

@@ -7,7 +7,7 @@ from attrs import evolve
 from cdktf import TerraformLocal
 from constructs import Construct
 
-from aether_infra.bundle.archive import digest_bundle
+from aether_infra.bundle.selection import digest_node_bundle, node_environment
 from aether_infra.bundle.start_command import start_command
 from aether_infra.cluster.cluster import AetherCluster, configured_variables
 from aether_infra.cluster.machine import BundleDownload, Machine, node_machine
@@ -55,14 +55,14 @@ def describe_node_vm(
         bundle_script: a shell script that prints the bundle from the cloud's store.
         settings: further fields of `Machine`.
     """
-    environment, unknown = split_map(expand_key_names(cluster.environment(peers)))
+    environment, unknown = split_map(expand_key_names(node_environment(cluster, peers)))
     for name in environment.keys() & configured_variables(cluster).keys():
         environment[name] = _escape_tokens(scope, f"environment-{name}", environment[name])
     if unknown:
         # The output of the secrets script is the container's environment file, so it can have any names.
         loop = _loop(unknown, 'print_variable "$entry"')
         settings["secrets_script"] = f"{settings.get('secrets_script', '')}\n{loop}"
-    bundle = BundleDownload(digest=digest_bundle(), script=bundle_script)
+    bundle = BundleDownload(digest=digest_node_bundle(cluster), script=bundle_script)
     return node_machine(cluster, environment=environment, bundle=bundle, **settings)
 
 

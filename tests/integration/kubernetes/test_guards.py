@@ -1,4 +1,4 @@
-"""Plain Terraform blocks a restart of the whole cluster, from a file and in a team's stack, and its remedies work."""
+"""Plain Terraform blocks a change of Aether's release, from a file and in a team's stack, and its remedies work."""
 
 import json
 import os
@@ -75,43 +75,35 @@ def test_a_restart_of_the_whole_cluster_needs_the_override(
     workspace.apply(build(namespace, "alpha"))
     workspace.run(build(namespace, "alpha", "other"), "plan")  # a rolling update
 
-    error = workspace.plan_error(build(namespace, "rc5"))
+    error = workspace.plan_error(build(namespace, "rc4"))
     assert "This plan restarts the whole cluster" in error
     override = re.findall(r"apply once with TF_VAR_(\w+=true)", error)[-1]
     assert_repeatable(tmp_path, f"-var={override}")
-    workspace.apply(build(namespace, "rc5"), f"-var={override}")
+    workspace.apply(build(namespace, "rc4"), f"-var={override}")
     assert_unchanged(tmp_path)
 
-    assert "This plan restarts the whole cluster" in workspace.plan_error(build(namespace, "rc5", "other"))
-    workspace.run(build(namespace, "rc5", "other", protect=False), "plan")
-    labeled = build(namespace, "rc5")
-    (stateful_set,) = labeled["resource"]["kubernetes_stateful_set_v1"].values()
-    stateful_set["metadata"]["labels"]["team"] = "blue"  # updates the StatefulSet, but restarts no pod
-    assert "1 to change, 0 to destroy" in workspace.run(labeled, "plan")
+    workspace.run(build(namespace, "rc4", "other"), "plan")  # a rolling update
 
 
 def test_a_team_can_upgrade_and_cannot_reach_another_cluster_by_accident(
     tmp_path: Path, kubeconfig: Path, core: client.CoreV1Api
 ) -> None:
-    workspace, earlier = Workspace(tmp_path, kubeconfig), from_team("upgraded", "rc5", "earlier")
+    workspace, earlier = Workspace(tmp_path, kubeconfig), from_team("upgraded", "rc4", "earlier")
     helpers = earlier["resource"]["terraform_data"]
     for name in [
-        name for name in helpers if re.search("protected-since|restart-guard|kubernetes-cluster", name)
+        name for name in helpers if re.search("protected-since|release-since|kubernetes-cluster", name)
     ]:
         del helpers[name]  # Version 0.7.0 has none of them.
     workspace.apply(earlier)
-    workspace.apply(from_team("upgraded", "rc5"))
-    assert "This plan restarts the whole cluster" in workspace.plan_error(
-        from_team("upgraded", "rc5", "other")
-    )
+    workspace.apply(from_team("upgraded", "rc4"))
 
     # In another Kubernetes cluster, the namespace has another UID.
     state = tmp_path / "terraform.tfstate"
     uid = core.read_namespace("upgraded").metadata.uid
     state.write_text(state.read_text("utf-8").replace(uid, "another-uid"), "utf-8")
-    error = workspace.plan_error(from_team("upgraded", "rc5", protect=False))
+    error = workspace.plan_error(from_team("upgraded", "rc4", protect=False))
     assert "points to a different Kubernetes cluster" in error
-    workspace.run(from_team("upgraded", "rc5", protect=False), "plan", re.findall(r"-replace=\S+", error)[-1])
+    workspace.run(from_team("upgraded", "rc4", protect=False), "plan", re.findall(r"-replace=\S+", error)[-1])
 
 
 @pytest.mark.parametrize("namespace", ["default", pytest.param("not-created-yet", marks=pytest.mark.weekly)])

@@ -133,7 +133,7 @@ MISTAKES = {
     "Deleting or replacing": Mistake(PROTECTED, prepare=replace_stateful_set),
     "Removing core nodes": Mistake(PROTECTED, {"core_nodes": 3}),
     "Changing the nodes' ports": Mistake(PROTECTED, {"application_port": 9000}),
-    "Restarting the whole": Mistake("the whole cluster", {"image": DEFAULT_IMAGE.replace("alpha", "rc5")}),
+    "Restarting the whole": Mistake("the whole cluster", {"image": DEFAULT_IMAGE.replace("alpha", "rc4")}),
     "Deploying while": Mistake("is restarting nodes", UPDATE, start_restart),
     "Deploying with the credentials": Mistake(
         "different Kubernetes cluster|another-uid", {"protect": False}, switch_cluster

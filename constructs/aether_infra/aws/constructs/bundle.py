@@ -14,6 +14,7 @@ from aether_infra.aws.constructs.account import dns_suffix, partition, region
 from aether_infra.aws.constructs.buckets import block_public_access, deny_plain_http, shorten_bucket_name
 from aether_infra.aws.constructs.identity import ServiceRole, Statement, policy_document
 from aether_infra.aws.formats import BUNDLE_BUCKET
+from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.terraform.argument_checks import find_value_problems
 from aether_infra.terraform.builtin import resource_address
 from aether_infra.terraform.bundle import read_bundle_base64
@@ -37,7 +38,7 @@ class StoredBundle(Construct):
     A node with earlier settings can therefore still start, such as during a failed update or after a rollback by ECS.
 
     Args:
-        name: the cluster's name.
+        cluster: the cluster whose bundle it stores.
         bucket: name of an existing versioned bucket; default: a new one.
         reader: the nodes' role.
 
@@ -50,10 +51,11 @@ class StoredBundle(Construct):
     """
 
     def __init__(
-        self, scope: Construct, id_: str, *, name: str, bucket: str | None, reader: ServiceRole
+        self, scope: Construct, id_: str, *, cluster: AetherCluster, bucket: str | None, reader: ServiceRole
     ) -> None:
         super().__init__(scope, id_)
-        self._prefix = f"aether-bundles/{name}/"
+        self._cluster = cluster
+        self._prefix = f"aether-bundles/{cluster.name}/"
         self.prerequisites: list[TerraformResource] = []
         self.deployer_statements: list[Statement] = []
         if bucket:
@@ -64,7 +66,7 @@ class StoredBundle(Construct):
                 Statement("StoreBundles", OBJECT_ACTIONS, [f"{arn}/{self._prefix}*"]),
             ]
         else:
-            created = self._add_bucket(name)
+            created = self._add_bucket(cluster.name)
             arn = created.arn
             object_ = self._add_object(created.id)
             self._enable_versioning(created, after=object_)
@@ -112,7 +114,7 @@ class StoredBundle(Construct):
             bucket=bucket,
             # Deleting an object deletes all versions of its key, so its replacement must have another key.
             key=f"{self._prefix}${{uuid()}}.tar",
-            content_base64=read_bundle_base64(self),
+            content_base64=read_bundle_base64(self, self._cluster),
             # With a bucket's default KMS key, the nodes would need permission to use that key.
             server_side_encryption="AES256",
             # An object can have only ten tags.

@@ -110,7 +110,7 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
     ) -> None:
         problems = [*find_volume_problems(data_volume_gib), *find_bucket_problems(bundle_bucket)]
         super().__init__(scope, id_, image, heap_mib=heap_mib, secrets=secrets, problems=problems, **shared)
-        self._check_heap(instance_memory_mib(instance_type), "instance_type")
+        self._check_vm_memory(instance_memory_mib(instance_type), "instance_type")
         self._check_settings_size(secrets)
         self._scaling = scaling
         self._shutdown = shutdown
@@ -129,7 +129,7 @@ class Ec2Cluster(AwsCluster, VmClusterConstruct[Instance, AutoscalingGroup]):
         self.peers = self._list_peers(self.domain)
         retained = self._add_role()
         self._bundle = StoredBundle(
-            self, "bundle", name=self.cluster.name, bucket=bundle_bucket, reader=self.role
+            self, "bundle", cluster=self.cluster, bucket=bundle_bucket, reader=self.role
         )
         retained.append(self._bundle.read_statement)
         self._prepare_core_nodes()

@@ -222,9 +222,6 @@ class Alarms(Component):
         """
         settings.setdefault("comparison_operator", "LessThanThreshold")
         settings.setdefault("treat_missing_data", "breaching")
-        advice = self.cluster.release.restart_policy.repair_advice
-        if advice and name in {"core-node-down", "few-healthy-nodes"}:
-            message += f". {advice}"
         self.alarms[name] = CloudwatchMetricAlarm(
             self,
             name,

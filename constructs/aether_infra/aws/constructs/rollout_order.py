@@ -76,9 +76,7 @@ class RolloutOrder:
         self, function: LambdaFunction, cluster: AetherCluster, tagged: SecurityGroup | NetworkInterface
     ) -> None:
         self._function_name = function.function_name
-        # `terraform/restart_guard.py` decides about an update that restarts the whole cluster.
-        is_rolling = cluster.release.restart_policy.is_rolling
-        self._accepts_outage = allows_destructive(function) if is_rolling else "true"
+        self._accepts_outage = allows_destructive(function)
         resource = tagged.security_group if isinstance(tagged, SecurityGroup) else tagged
         id_, self._lookup, self._id_filter = LOOKUPS[resource.terraform_resource_type]
         # A direct reference would defer the lookups, and so run the checks, whenever the resource's tags change.

@@ -16,6 +16,7 @@ from aether_infra.aws.constructs.task import EXEC_LABEL, container, log_configur
 from aether_infra.aws.constructs.task_containers import NODE, Sidecar, TaskContainers
 from aether_infra.aws.limits import TASK_BYTES
 from aether_infra.aws.sizes import TaskSize
+from aether_infra.bundle.selection import node_environment
 from aether_infra.bundle.start_command import start_command
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.node_settings import DATA_PATH, USER_ID
@@ -57,7 +58,7 @@ class NodeContainer:
     def render(self, node_id: str | None, *, cpu_units: int, has_volume: bool) -> dict[str, Any]:
         """The definition for a core node or a worker."""
         cluster = self.cluster
-        environment = cluster.environment(self.peers, node_id)
+        environment = node_environment(cluster, self.peers, node_id)
         # The container's cgroup does not show the task's limit, which the supervisor needs for its CPU metric.
         environment["AETHER_INFRA_CPU_UNITS"] = str(cpu_units)
         environment |= {"AETHER_INFRA_BUNDLE_URL": self.bundle_url, "AETHER_INFRA_BUNDLE_REGION": self.region}

@@ -10,17 +10,17 @@ from hashlib import sha256
 from math import ceil
 from typing import Final
 
-from cdktf import Fn, TerraformResourceLifecycle, TerraformStack
+from cdktf import Fn, TerraformResourceLifecycle
 from cdktf_cdktf_provider_azurerm.key_vault_secret import KeyVaultSecret
 from constructs import Construct
 
 from aether_infra.azure.constructs.secrets import NodeSecrets
-from aether_infra.bundle.archive import pack_bundle
+from aether_infra.bundle.selection import pack_node_bundle
+from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.scripts import render_template
-from aether_infra.terraform.assets import add_asset
 from aether_infra.terraform.builtin import DataResource
+from aether_infra.terraform.bundle import add_bundle_file
 from aether_infra.terraform.strings import to_expression, to_token
-from aether_infra.terraform.tree import once_per_construct, stack_of
 
 PARTS: Final = 20
 """The number of secrets, each of which holds at most 25 KB. Never lower it: deleting a secret deletes the earlier
@@ -31,16 +31,18 @@ class BundleStore(Construct):
     """The bundle as secrets. Key Vault keeps all their versions, so every VM finds the bundle that it was created for.
 
     Args:
+        cluster: the cluster whose bundle it stores.
         secrets: the cluster's secrets, whose vault the VMs can read.
 
     Attributes:
         script: a shell script that prints the current bundle. It needs the functions in `identity.sh`.
     """
 
-    def __init__(self, scope: Construct, id_: str, *, secrets: NodeSecrets) -> None:
+    def __init__(self, scope: Construct, id_: str, *, cluster: AetherCluster, secrets: NodeSecrets) -> None:
         super().__init__(scope, id_)
-        encoded = Fn.filebase64(_add_file(stack_of(self)))
-        compressed = _compress(pack_bundle())
+        compressed = _compress(pack_node_bundle(cluster))
+        path = add_bundle_file(self, cluster, "aether-compressed-bundle", "bundle.tar.bz2", compressed)
+        encoded = Fn.filebase64(path)
         size = 4 * ceil(len(compressed) / (3 * PARTS))
         parts = [
             KeyVaultSecret(
@@ -75,8 +77,3 @@ class BundleStore(Construct):
 def _compress(bundle: bytes) -> bytes:
     """Unlike zlib, bzip2 writes the same bytes on every computer."""
     return bz2.compress(bundle)
-
-
-@once_per_construct
-def _add_file(stack: TerraformStack) -> str:
-    return add_asset(stack, "aether-compressed-bundle", "bundle.tar.bz2", _compress(pack_bundle())).path

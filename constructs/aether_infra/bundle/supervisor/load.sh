@@ -1,6 +1,6 @@
 # Define the functions that this node's supervisor needs, and choose its main program.
 #
-# Reads: DIALECT ROLE SLOT_VARIABLES SUPERVISOR
+# Reads: DIALECT ROLE SUPERVISOR
 # Sets: MAIN_PROGRAM
 
 LOADED_SCRIPTS=''
@@ -33,11 +33,6 @@ if [ "$ROLE" = worker ]; then
     load standalone/run-version.sh standalone/switch-version.sh standalone/take-turns.sh standalone/follow-record.sh
     load reporter/measure-heap.sh standalone/report-worker.sh standalone/watch-worker.sh
     MAIN_PROGRAM=standalone/start-worker.sh
-elif [ -n "$SLOT_VARIABLES" ]; then
-    load_core_scripts
-    load slots/slot-timeouts.sh slots/slot-protocol.sh slots/observe-slot.sh slots/decide-slot.sh
-    load slots/slot-applications.sh slots/wait-for-roster.sh slots/slot-process.sh
-    MAIN_PROGRAM=slots/start-slot.sh
 else
     load_core_scripts
     load watcher/gate-pod.sh watcher/resize-cluster.sh watcher/observe-node.sh watcher/observe-peers.sh

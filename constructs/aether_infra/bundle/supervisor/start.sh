@@ -2,7 +2,7 @@
 #
 # ROLE     is `core` or `worker`
 # DIALECT  names the node's management API: see `cluster/dialects.py`
-# REPAIRS  is `on`, `off`, or `none` for a version of Aether that has no repairs
+# REPAIRS  is `on` or `off`
 # COMMAND  starts the node; default: Java
 #
 # common/      has what all parts (the supervisor's processes) use: the log, requests to nodes, JSON and timeouts
@@ -10,7 +10,6 @@
 # watcher/     observes the node. `decide-node.awk` decides whether it gets traffic or restarts
 # keeper/      saves and restores the applications
 # reporter/    finds problems, and publishes them with the metrics
-# slots/       replaces the main program and the watcher for versions of Aether in which every process needs a new id
 # standalone/  replaces the main program, the watcher and the keeper on a worker
 # generated/   exists only in the bundle: see `bundle/variables.py`
 #

@@ -8,7 +8,8 @@ from cdktf_cdktf_provider_digitalocean.spaces_bucket import SpacesBucket
 from cdktf_cdktf_provider_digitalocean.spaces_bucket_object import SpacesBucketObject
 from constructs import Construct
 
-from aether_infra.bundle.archive import pack_bundle
+from aether_infra.bundle.selection import pack_node_bundle
+from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.scripts import render_template
 from aether_infra.terraform.bundle import read_bundle_base64
 from aether_infra.terraform.replacement import UNIQUE_SUFFIX
@@ -26,7 +27,7 @@ class BundleStore(Construct):
     Droplets have no identity, and the bundle is no secret, so its object is public. The bucket cannot be listed.
 
     Args:
-        name: the cluster's name.
+        cluster: the cluster whose bundle it stores.
         region: the Droplets' region.
 
     Attributes:
@@ -34,12 +35,12 @@ class BundleStore(Construct):
         script: a shell script that prints the current bundle.
     """
 
-    def __init__(self, scope: Construct, id_: str, *, name: str, region: str) -> None:
+    def __init__(self, scope: Construct, id_: str, *, cluster: AetherCluster, region: str) -> None:
         super().__init__(scope, id_)
         self.bucket = bucket = SpacesBucket(
             self,
             "Resource",
-            name=f"{name}-bundle-{UNIQUE_SUFFIX}",
+            name=f"{cluster.name}-bundle-{UNIQUE_SUFFIX}",
             region=_choose_region(region),
             acl="private",
             versioning={"enabled": True},
@@ -55,11 +56,11 @@ class BundleStore(Construct):
             bucket=bucket.name,
             key="bundle.tar",
             acl="public-read",
-            content_base64=read_bundle_base64(self),
+            content_base64=read_bundle_base64(self, cluster),
             content_type="application/x-tar",
             # Only a new `etag` makes the provider plan a new `version_id`. Source: `CustomizeDiff` in its
             # resource_spaces_bucket_object.go.
-            etag=md5(pack_bundle(), usedforsecurity=False).hexdigest(),
+            etag=md5(pack_node_bundle(cluster), usedforsecurity=False).hexdigest(),
             lifecycle=TerraformResourceLifecycle(create_before_destroy=True),
         )
         self.script = render_template(

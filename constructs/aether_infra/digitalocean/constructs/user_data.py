@@ -62,12 +62,11 @@ def render_user_data(
         node_id: its node id; None for a worker or the manager.
     """
     ports = cluster.ports
-    healthy_path = cluster.release.restart_policy.healthy_path
     settings = {
         "node_id": node_id or "",
         "node_ids": cluster.node_ids,
         "addresses": ",".join(addresses),
-        "readiness": f":{ports.health}{healthy_path} :{ports.health}/serving :{ports.management}",
+        "readiness": f":{ports.health}/member :{ports.health}/serving :{ports.management}",
     }
     units = {"aether-exchange.service": EXCHANGE_UNIT}
     if node_id:

@@ -15,9 +15,6 @@ HEALTH_UNIT: Final = "aether-health.service"
 
 def liveness_check(cluster: AetherCluster, role: Role = "core") -> TrafficCheck:
     """The node's port and path that the health check reaches in the end."""
-    policy = cluster.release.restart_policy
-    if policy.waits_without_java:
-        return TrafficCheck(port=cluster.ports.health, path=policy.healthy_path)
     return TrafficCheck(port=liveness_port(cluster, role), path=cluster.release.liveness_path)
 
 

@@ -6,7 +6,8 @@ from cdktf_cdktf_provider_google.storage_bucket_iam_member import StorageBucketI
 from cdktf_cdktf_provider_google.storage_bucket_object import StorageBucketObject
 from constructs import Construct
 
-from aether_infra.bundle.archive import digest_bundle
+from aether_infra.bundle.selection import digest_node_bundle
+from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.scripts import render_template
 from aether_infra.terraform.bundle import read_bundle_base64
 
@@ -15,6 +16,7 @@ class BundleStore(Construct):
     """A private bucket that keeps every bundle of a cluster until it is destroyed.
 
     Args:
+        cluster: the cluster whose bundle it stores.
         region: the region of a new bucket.
         reader: the VMs as a principal in IAM policies.
 
@@ -24,7 +26,9 @@ class BundleStore(Construct):
         script: a shell script that prints the current bundle. It needs the functions in `metadata.sh`.
     """
 
-    def __init__(self, scope: Construct, id_: str, *, region: str, reader: str) -> None:
+    def __init__(
+        self, scope: Construct, id_: str, *, cluster: AetherCluster, region: str, reader: str
+    ) -> None:
         super().__init__(scope, id_)
         self.bucket = StorageBucket(
             self,
@@ -45,8 +49,8 @@ class BundleStore(Construct):
             self,
             "object",
             bucket=self.bucket.name,
-            name=digest_bundle(),
-            content=read_bundle_base64(self),
+            name=digest_node_bundle(cluster),
+            content=read_bundle_base64(self, cluster),
             content_type="text/plain",
             deletion_policy="ABANDON",  # an earlier instance template may still create VMs
             lifecycle=TerraformResourceLifecycle(create_before_destroy=True),

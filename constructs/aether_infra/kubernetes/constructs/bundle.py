@@ -11,7 +11,8 @@ from typing import Any, Final
 from cdktf import TerraformLocal
 from constructs import Construct
 
-from aether_infra.bundle.archive import digest_bundle
+from aether_infra.bundle.selection import digest_node_bundle
+from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.node_settings import BUNDLE_PATH
 from aether_infra.kubernetes.constructs.blocks import find_blocks
 from aether_infra.kubernetes.constructs.namespace import Namespace
@@ -26,7 +27,9 @@ DIRECTORY, _, FILE = BUNDLE_PATH.rpartition("/")
 BUNDLE_MOUNT: Final = {"name": BUNDLE, "mount_path": DIRECTORY, "read_only": True}
 
 
-def add_bundles(scope: Construct, add: AddObject, namespace: Namespace) -> KubernetesResource:
+def add_bundles(
+    scope: Construct, add: AddObject, cluster: AetherCluster, namespace: Namespace
+) -> KubernetesResource:
     """Add a ConfigMap for each bundle, and return the index. A pod template must not be applied before that."""
 
     def read(id_: str, name: str, *, for_each: str = "") -> str:
@@ -37,12 +40,12 @@ def add_bundles(scope: Construct, add: AddObject, namespace: Namespace) -> Kuber
             source.add_override("for_each", f"${{{for_each}}}")
         return f"data.kubernetes_config_map_v1.{source.friendly_unique_id}"
 
-    current = _name_bundle()
+    current = _name_bundle(cluster)
     listed = f"try(keys({read('bundle-index-found', BUNDLE_INDEX)}.binary_data), [])"
     earlier = read("bundles-found", "${each.key}", for_each=f'setsubtract({listed}, ["{current}"])')
     content = f'found.binary_data["{FILE}"]'
     kept = f"{{for name, found in {earlier} : name => {content} if can({content})}}"
-    own = TerraformLocal(scope, "bundle", {current: read_bundle_base64(scope)})
+    own = TerraformLocal(scope, "bundle", {current: read_bundle_base64(scope, cluster)})
     bundles = add(
         "bundles",
         "config_map_v1",
@@ -59,15 +62,15 @@ def add_bundles(scope: Construct, add: AddObject, namespace: Namespace) -> Kuber
     return add("bundle-index", "config_map_v1", BUNDLE_INDEX, binary_data=names)
 
 
-def describe_bundle_volume() -> dict[str, Any]:
+def describe_bundle_volume(cluster: AetherCluster) -> dict[str, Any]:
     """Return the pods' `volume` block."""
-    return {"name": BUNDLE, "config_map": {"name": _name_bundle()}}
+    return {"name": BUNDLE, "config_map": {"name": _name_bundle(cluster)}}
 
 
-def find_bundle_problems(argument: str, spec: Mapping[str, Any]) -> Iterator[str]:
+def find_bundle_problems(cluster: AetherCluster, argument: str, spec: Mapping[str, Any]) -> Iterator[str]:
     """Yield a problem if an argument has taken the bundle out of a pod's `spec`."""
     nodes = [each for each in find_blocks(spec, "container") if each.get("name") == NODE_CONTAINER]
-    if describe_bundle_volume() not in find_blocks(spec, "volume"):
+    if describe_bundle_volume(cluster) not in find_blocks(spec, "volume"):
         yield (
             f"{argument} removes or replaces the volume {BUNDLE}, without which no node starts. "
             "Omit a volume that is None, and give your own volume another name"
@@ -79,5 +82,5 @@ def find_bundle_problems(argument: str, spec: Mapping[str, Any]) -> Iterator[str
         )
 
 
-def _name_bundle() -> str:
-    return f"{BUNDLE}-{digest_bundle()[:12]}"
+def _name_bundle(cluster: AetherCluster) -> str:
+    return f"{BUNDLE}-{digest_node_bundle(cluster)[:12]}"

@@ -5,8 +5,8 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from aether_infra.bundle.archive import digest_bundle
-from aether_infra.bundle.start_command import list_supervisor_arguments, start_command
+from aether_infra.bundle.selection import digest_node_bundle, list_supervisor_arguments
+from aether_infra.bundle.start_command import start_command
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.node_settings import DATA_PATH
 from aether_infra.cluster.tags import POOL_LABEL, Role, node_tags
@@ -82,7 +82,7 @@ class NodePods:
     def find_problems(self, argument: str, pod: Mapping[str, Any] | None) -> Iterator[str]:
         """Yield a problem if an argument leaves the pods without their bundle."""
         if pod:
-            yield from find_bundle_problems(argument, merge_blocks(self._spec("core"), pod))
+            yield from find_bundle_problems(self.cluster, argument, merge_blocks(self._spec("core"), pod))
 
     def find_removals(self, argument: str, pod: Mapping[str, Any] | None) -> Iterator[str]:
         """Yield a warning for each default that the pods of both roles depend on, and that an argument removes."""
@@ -109,7 +109,7 @@ class NodePods:
         inputs = (
             self.image,
             self.secrets.revision,
-            digest_bundle(),
+            digest_node_bundle(cluster),
             *list_supervisor_arguments(cluster, role),
         )
         return {
@@ -198,7 +198,7 @@ class NodePods:
         if role != "core":  # A core node has a volume claim of this name.
             yield {"name": "data", "empty_dir": {}}
         yield {"name": "tmp", "empty_dir": {}}
-        yield describe_bundle_volume()
+        yield describe_bundle_volume(self.cluster)
         # Running pods notice new core nodes in this file, and restart one at a time (see `resize-cluster.sh`).
         peers = {"name": self.settings.name, "items": [{"key": "CLUSTER_PEERS", "path": "peers"}]}
         yield {"name": "peers", "config_map": peers}

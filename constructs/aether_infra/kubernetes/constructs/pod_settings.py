@@ -6,6 +6,7 @@ spared. Terraform therefore copies the settings into the pod template, which nev
 
 from typing import Any, Final
 
+from aether_infra.bundle.selection import node_environment
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.kubernetes.constructs.resource import AddObject, KubernetesResource
 from aether_infra.kubernetes.shared_names import HEADLESS_SERVICE, SETTINGS, core_pod_names
@@ -20,7 +21,7 @@ MEMBERSHIP: Final = (*PEERS, "CORE_MAX")
 def add_settings(add: AddObject, cluster: AetherCluster, domain: str) -> KubernetesResource:
     """Add a ConfigMap with the environment variables that all nodes share."""
     hosts = {name: f"{name}.{HEADLESS_SERVICE}.{domain}" for name in core_pod_names(cluster.core_nodes)}
-    environment = expand_key_names(cluster.environment(cluster.peers(hosts)))
+    environment = expand_key_names(node_environment(cluster, cluster.peers(hosts)))
     data = {name: escape_template(value) for name, value in environment.items()}
     return add("settings", "config_map_v1", SETTINGS, data=data)
 

@@ -5,7 +5,8 @@ from typing import Final
 from cdktf import TerraformLocal, TerraformResourceLifecycle
 from constructs import Construct
 
-from aether_infra.bundle.archive import digest_bundle
+from aether_infra.bundle.selection import digest_node_bundle
+from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.scripts import render_template
 from aether_infra.oracle.bindings.data_oci_objectstorage_namespace import DataOciObjectstorageNamespace
 from aether_infra.oracle.bindings.objectstorage_bucket import ObjectstorageBucket
@@ -26,14 +27,16 @@ class BundleStore(Construct):
 
     Args:
         compartment: the bucket's compartment.
-        name: the cluster's name.
+        cluster: the cluster whose bundle it stores.
 
     Attributes:
         bucket: the bucket.
         script: a shell script that prints the current bundle. It needs the functions in `instance.sh`.
     """
 
-    def __init__(self, scope: Construct, id_: str, *, compartment: Compartment, name: str) -> None:
+    def __init__(
+        self, scope: Construct, id_: str, *, compartment: Compartment, cluster: AetherCluster
+    ) -> None:
         super().__init__(scope, id_)
         self._compartment_id = compartment.compartment_id
         tenancy = DataOciObjectstorageNamespace(self, "namespace", compartment_id=self._compartment_id)
@@ -42,7 +45,7 @@ class BundleStore(Construct):
             "Resource",
             compartment_id=self._compartment_id,
             namespace=tenancy.namespace,
-            name=f"{name}-bundle-{UNIQUE_SUFFIX}",
+            name=f"{cluster.name}-bundle-{UNIQUE_SUFFIX}",
             access_type="NoPublicAccess",
             versioning="Enabled",
             lifecycle=TerraformResourceLifecycle(
@@ -62,7 +65,7 @@ class BundleStore(Construct):
             delete_all_object_versions=True,
             lifecycle=TerraformResourceLifecycle(create_before_destroy=True, ignore_changes=["content"]),
         )
-        digest = digest_bundle()
+        digest = digest_node_bundle(cluster)
         object_name = f"{PREFIX}-{digest}.tar.base64"
         current = ObjectstorageObject(
             self,
@@ -71,7 +74,7 @@ class BundleStore(Construct):
             bucket=bucket.name,
             object=object_name,
             # `source` fails on remote runners: https://github.com/oracle/terraform-provider-oci/issues/1965
-            content=read_bundle_base64(self),
+            content=read_bundle_base64(self, cluster),
             lifecycle=TerraformResourceLifecycle(create_before_destroy=True),
             depends_on=[cleanup],
         )

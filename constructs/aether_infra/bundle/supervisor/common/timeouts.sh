@@ -1,6 +1,6 @@
 # The timeouts of the supervisor that no setting controls, in seconds. `docs/reference/timeouts.md` adds them up.
-# The timeouts that only workers or slots need are in `worker-timeouts.sh` and `slot-timeouts.sh`. Those that the CLI
-# also uses are in `cluster/protocol.py`.
+# The timeouts that only workers need are in `worker-timeouts.sh`. Those that the CLI also uses are in
+# `cluster/protocol.py`.
 #
 # Reads: AETHER_INFRA_DRAIN_CHECKS API_DROPS_ROUTES INTERVAL_SECONDS
 # Sets: ADMIN_REQUEST_TIMEOUT APPLICATION_TIMEOUT BUSY_TIMEOUT CUT_OFF_TIMEOUT DEAD_TIMEOUT

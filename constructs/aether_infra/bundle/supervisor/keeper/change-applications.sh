@@ -1,7 +1,7 @@
 # Carry out the actions that `plan-applications.awk` plans.
 #
 # Reads: API_DEPLOY_BLUEPRINT API_SCALE APPLICATIONS FAST_INTERVAL KEY_APPLIED KEY_DESIRED KEY_EPOCH
-#   OWN_GROUP REPAIRS SUPERVISOR UPDATES_IN_PLACE connected_count record
+#   OWN_GROUP REPAIRS SUPERVISOR connected_count record
 # Sets: record
 
 # Writes the next generation of `record`, with the running versions of some applications.
@@ -62,11 +62,7 @@ evict_slice() { # slice
 act_on_application() { # action, application or slice, detail, `have` facts
     case $1 in
     adopt) adopt_applications "$4" "$2" && mark_applied "$record" && { [ -z "$3" ] || delete_blueprint "$3"; } ;;
-    delete)
-        # If Aether updates in place, the recorded version first takes its slices back, so that they keep serving.
-        if [ -n "$3" ] && [ -n "$UPDATES_IN_PLACE" ]; then start_application "$record" "$3" all "$4"; fi
-        delete_blueprint "$2"
-        ;;
+    delete) delete_blueprint "$2" ;;
     evict) evict_slice "$2" ;;
     reset) if [ -n "$3" ]; then apply_stage "$record" "$2" "$3"; else reset_application "$record" "$2"; fi ;;
     scale) post_json "$API_SCALE" "{\"artifact\":\"${3% *}\",\"instances\":${3#* }}" ;;

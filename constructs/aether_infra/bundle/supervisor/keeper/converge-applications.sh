@@ -1,6 +1,6 @@
 # The leader's work: make the cluster's applications match the record.
 #
-# Reads: API_WRITE_ONCE KEY_APPLIED KEY_DESIRED OWN_GROUP REPAIRS REPLACING SUPERVISOR connected_count have locks
+# Reads: KEY_APPLIED KEY_DESIRED OWN_GROUP REPAIRS REPLACING SUPERVISOR connected_count have locks
 #   record
 # Sets: connected_count have is_changing
 
@@ -16,7 +16,7 @@ check_applied() { # record; prints yes or no
 }
 # Restores the recorded JARs. An interrupted CLI may have started a different JAR under the recorded coordinates.
 undo_replacement() { # record, application, `have` facts
-    if [ -z "$API_WRITE_ONCE" ] && has_blueprint "$3" "$2"; then delete_blueprint "$2"; fi
+    if has_blueprint "$3" "$2"; then delete_blueprint "$2"; fi
     upload_jars "$1"
     set_override "$KEY_APPLIED" 0
 }

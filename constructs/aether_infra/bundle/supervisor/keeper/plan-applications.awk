@@ -53,7 +53,7 @@ function is_still_needed(application, current) {
     return is_down[current] && is_live[application] && !(application in pending)
 }
 function foreign_action(application, other,    is_leftover) {
-    # From Aether 1.0-rc4 on, an update keeps the old blueprint, and the slices that only the old blueprint lists.
+    # An update can leave the old blueprint, and the slices that only the old blueprint lists.
     is_leftover = is_previous[application] && other != "" && !is_down[other]
     if (is_applied != "yes" || index(application, OWN_GROUP) == 1) return "delete " application " " other
     if (!is_live[application] && is_overdue[application]) return "ignore " application

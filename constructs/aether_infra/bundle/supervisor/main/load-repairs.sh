@@ -66,7 +66,7 @@ check_carriers() { # sets `carriers_state`
 # Sets `jvm_report`, which `cluster/jvm_report.py` reads. It is empty while Java starts.
 describe_jvm() {
     jvm_report=''
-    [ "$REPAIRS" != none ] && ! lacks_repairs || return
+    ! lacks_repairs || return
     heap_mib=${heap_mib:-$(grep -s ^jvm_gc_max_data_size_bytes /tmp/health/metrics.txt |
         awk -f "$SUPERVISOR/main/bytes-to-mib.awk")}
     if [ "$REPAIRS" = off ]; then

@@ -3,7 +3,7 @@
 # /tmp/running   exists from the start of a process until its end has been recorded
 # /tmp/restarts  has a line `NUMBER TIME REASON` for each of the last three restarts
 #
-# Reads: API_REUSES_IDS history
+# Reads: history
 # Sets: history
 
 count_restarts() {
@@ -39,8 +39,8 @@ record_start() {
 }
 describe_exit() { # Java's exit status
     printf 'Java exited with status %s' "$1"
-    if [ "$1" = 3 ] && [ -n "$API_REUSES_IDS" ]; then
-        echo ': its heap was full' # see ExitOnOutOfMemoryError. Later versions of Aether also exit with 3
+    if [ "$1" = 3 ]; then
+        echo ': its heap was full' # see ExitOnOutOfMemoryError
     elif [ "$1" = 137 ] && [ "$(count_oom_kills)" != "$oom_kills" ]; then
         echo ': the kernel killed it, because the container was out of memory'
     elif [ "$1" -gt 128 ]; then

@@ -2,7 +2,7 @@
 #
 # The CLI reaches only the management API, so it reads the keys `problems.ID`, `restarts.ID` and `serving.ID`.
 #
-# Reads: API_REUSES_IDS DRAIN_CHECKS INTERVAL_SECONDS KEY_PROBLEMS KEY_RESTARTS KEY_SERVING KNOWN_PROBLEMS NODE_ID
+# Reads: DRAIN_CHECKS INTERVAL_SECONDS KEY_PROBLEMS KEY_RESTARTS KEY_SERVING KNOWN_PROBLEMS NODE_ID
 #   PROBLEM_INTERVAL PROBLEM_LOG_INTERVAL REPORT_INTERVAL history is_core probed_at problem problems
 # Sets: history problem problems
 
@@ -25,8 +25,8 @@ log_problems() {
 # Only changes are written, because a write can disturb a node that is starting.
 write_reports() {
     [ "$is_core" = yes ] && [ -e /tmp/connected ] || return
-    history='' join_time=''
-    if [ -n "$API_REUSES_IDS" ]; then join_time=$(date -r /tmp/joined-once +%s 2>/dev/null); fi
+    history=''
+    join_time=$(date -r /tmp/joined-once +%s 2>/dev/null)
     if [ -s /tmp/restarts ]; then history=$(tr -c ' !#-[]-~' ';' </tmp/restarts); fi
     # `probed_at` is part of the comparison, so that the cluster's keys are checked again after each test write.
     if [ "$problems $history $join_time $probed_at" = "$last_reports" ]; then return; fi

@@ -1,0 +1,48 @@
+"""The users' settings that a node would ignore or reject.
+
+Source, in https://github.com/pragmaticalabs/pragmatica at v1.0.0-rc4: ConfigLoader.java and ConfigValidator.java.
+"""
+
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.errors import Problem
+
+APP_HTTP_KEYS: Final = ("api_version_header", "api_versioning_detection")
+"""The keys of `[app-http]` that `config/aether_keys.toml` lacks."""
+NO_BACKUP: Final = (
+    "would restore other applications than the supervisor does",
+    "remove it, and save the applications with `aether-infra app backup`",
+)
+MOVED_TIMEOUT: Final = ("is ignored by this release of Aether", "use timeouts.forwarding.app_timeout")
+SET_BY_SUPERVISOR: Final = ("is set by the supervisor", "remove it")
+REJECTED_SETTINGS: Final = {
+    ("app-http", "forward_timeout"): MOVED_TIMEOUT,
+    ("app-http", "forward_timeout_ms"): MOVED_TIMEOUT,
+    ("backup",): NO_BACKUP,
+    ("cluster", "core_max"): SET_BY_SUPERVISOR,
+    ("cluster", "genesis_voters"): SET_BY_SUPERVISOR,
+    ("dht", "replication", "target_rf"): (
+        "was removed from Aether, and the nodes would not start",
+        "remove it",
+    ),
+}
+"""The message and the hint for each key or table."""
+BACKUP_VARIABLE: Final = "AETHER_BACKUP_ENABLED"
+
+
+def find_setting_errors(cluster: AetherCluster) -> Iterator[Problem]:
+    """Yield the settings with which the nodes would not start, or would work against their supervisor."""
+    for names, (message, hint) in REJECTED_SETTINGS.items():
+        if _has_setting(cluster, names):
+            yield Problem(".".join(names), message, hint)
+    if BACKUP_VARIABLE in cluster.variables:
+        yield Problem(f"cloud.environment.{BACKUP_VARIABLE}", *NO_BACKUP)
+
+
+def _has_setting(cluster: AetherCluster, names: tuple[str, ...]) -> bool:
+    value: object = cluster.settings
+    for name in names:
+        value = value.get(name) if isinstance(value, Mapping) else None
+    return value is not None
