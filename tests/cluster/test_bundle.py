@@ -69,7 +69,7 @@ def test_a_jar_was_built_from_the_present_sources(jar):
 def test_a_changed_java_source_is_noticed_without_a_jdk(jar, tmp_path):
     copy = evolve(jar, sources=shutil.copytree(jar.sources, tmp_path / "java"))
     assert copy.digest_sources() == jar.digest_sources()
-    source = max(copy.sources.rglob("*.java"))
+    source = min(copy.sources.rglob("*.java"))
     source.write_bytes(source.read_bytes().replace(b"{", b"{;", 1))
     assert copy.digest_sources() != jar.digest_sources()
 

@@ -1,9 +1,16 @@
 package aetherinfra.plugin;
 
-/** The entry point in Aether's JVM. Java adds an agent's JAR to the class path, where Aether finds the plug-in. */
+import aetherinfra.repairs.Repairs;
+import java.lang.instrument.Instrumentation;
+
+/** The entry point in Aether's JVM. Java also adds an agent's JAR to the class path, where Aether finds the plug-in. */
 public final class Agent {
     private Agent() {}
 
-    /** Java requires this method. */
-    public static void premain(String argument) {}
+    /** Applies the repairs unless the argument is `off`. */
+    public static void premain(String argument, Instrumentation instrumentation) {
+        if (!"off".equals(argument)) {
+            Repairs.premain(System.getProperty("aether-infra.repairs", ""), instrumentation);
+        }
+    }
 }

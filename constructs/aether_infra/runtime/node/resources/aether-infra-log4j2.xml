@@ -17,12 +17,15 @@
         </Root>
         <Logger name="io.netty" level="warn"/>
         <Logger name="org.pragmatica.aether.audit" level="warn"/>
+        <Logger name="org.pragmatica.aether.trace" level="warn"/>
         <Logger name="org.pragmatica.consensus.net.quic.QuicClusterNetwork">
             <BurstFilter level="warn" rate="2" maxBurst="100"/>
         </Logger>
         <Logger name="org.pragmatica.dht.DHTAntiEntropy">
             <BurstFilter level="warn" rate="1" maxBurst="10"/>
         </Logger>
+        <!-- This class prints every setting that is changed at run time, with its value, and each of our test writes. -->
+        <Logger name="org.pragmatica.aether.api.DynamicConfigManager" level="warn"/>
         <!-- This class prints the bootstrap key, which is an ADMIN key until the leader's supervisor has revoked it. -->
         <Logger name="org.pragmatica.aether.node.BootstrapAdminKeyRegistrar" level="error"/>
     </Loggers>

@@ -5,7 +5,7 @@ import module java.base;
 /**
  * The management API of this slot's Aether. No other class knows a route or a field of it.
  *
- * <p>The node forwards most requests to the leader, so they fail during an election. `view` and `metrics` do not.
+ * <p>The node forwards most requests to the leader, so they fail during an election. `view`, `progress` and `metrics` do not.
  */
 final class Aether {
     private static final String API = "/api/v1";
@@ -25,11 +25,18 @@ final class Aether {
         static final View NONE = new View(List.of(), Set.of(), false, "", false);
     }
 
-    /** The desired number of a slice's instances, and the nodes that have an active one. */
-    record Slice(int target, Set<String> activeNodes) {}
+    /** The desired number of a slice's instances, and the state of the instance on each node that has one. */
+    record Slice(int target, Map<String, String> states) {
+        boolean isActiveOn(String id) {
+            return "ACTIVE".equals(states.get(id));
+        }
+    }
 
     /** The number of seats that the leader tries to fill, and the version against which a change is checked. */
     record Seats(int count, int version) {}
+
+    /** How many positions of the log this node has decided, and for how long its oldest write has been waiting. */
+    record Progress(int decisions, int waitingSeconds) {}
 
     private final Http http;
 
@@ -62,6 +69,11 @@ final class Aether {
         return http.get(API + "/metrics/prometheus", Timeouts.REQUEST);
     }
 
+    Progress progress() throws IOException {
+        var consensus = get(API + "/metrics/comprehensive").get("consensus");
+        return new Progress(consensus.get("decisionsCount").number(), consensus.get("oldestPendingBatchAgeMs").number() / 1000);
+    }
+
     Map<String, String> overrides() throws IOException {
         var overrides = get(API + "/config/overrides");
         return overrides.names().collect(Collectors.toMap(name -> name, name -> overrides.get(name).text()));
@@ -79,11 +91,9 @@ final class Aether {
     Map<String, Slice> slices() throws IOException {
         var slices = new TreeMap<String, Slice>();
         for (var slice : get(API + "/slices").get("slices").items().toList()) {
-            var activeNodes = slice.get("instances").items()
-                    .filter(instance -> instance.get("state").text().equals("ACTIVE"))
-                    .map(instance -> instance.get("nodeId").text())
-                    .collect(Collectors.toSet());
-            slices.put(slice.get("artifact").text(), new Slice(slice.get("targetInstances").number(), activeNodes));
+            var states = new TreeMap<String, String>();
+            slice.get("instances").items().forEach(each -> states.put(each.get("nodeId").text(), each.get("state").text()));
+            slices.put(slice.get("artifact").text(), new Slice(slice.get("targetInstances").number(), states));
         }
         return slices;
     }

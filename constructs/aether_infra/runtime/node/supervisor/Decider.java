@@ -62,14 +62,16 @@ final class Decider {
      * applications keep serving during a stall, so the nodes do that only if they are able to form a new cluster.
      */
     private static Optional<Decision> findStall(Snapshot now) {
-        if (!now.hasLasted(Condition.WRITES_FAIL, Timeouts.FAILING_WRITES) || now.is(Condition.OVERLOADED)) {
+        boolean isOnlySlow = now.is(Condition.OVERLOADED) && !now.is(Condition.LIVELOCKED);
+        if (!now.hasLasted(Condition.WRITES_FAIL, Timeouts.FAILING_WRITES) || isOnlySlow) {
             return Optional.empty();
         }
         if (now.others().stream().noneMatch(each -> each.has(Flag.VOTES) && !each.has(Flag.WRITES_FAIL))) {
             return now.reachesEnoughSlots() ? restart("writes are failing") : Optional.empty();
         }
-        boolean isOnlyOne = now.countOthers(Flag.WRITES_FAIL) == 0;
-        return isOnlyOne && now.mayStop(now.slotName()) ? Optional.of(drainAndRestart(now, "writes are failing")) : Optional.empty();
+        // The cluster still commits the writes of some node, so the others restart one at a time, in the order of their slots.
+        boolean isFirst = now.sightings().subList(0, now.position()).stream().noneMatch(each -> each.has(Flag.WRITES_FAIL));
+        return isFirst && now.mayStop(now.slotName()) ? Optional.of(drainAndRestart(now, "writes are failing")) : Optional.empty();
     }
 
     /** A node does not join without a slice that other nodes run, so that a rolling update stops at this node. */

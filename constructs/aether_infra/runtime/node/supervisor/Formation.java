@@ -14,15 +14,20 @@ import module java.base;
  * majority of the slots. A slot that waits has ended its previous process. The slots of a roster therefore leave too few
  * voters for a quorum of any earlier cluster.
  *
- * <p>A bare majority of five or seven slots must not form. Two of three voters would be a quorum, and the other three slots
- * could form a second cluster.
+ * <p>A bare majority must not form. Among five slots, two of the three voters would be a quorum, and the other three slots
+ * could form a second cluster. Among three slots, the second of two voters never becomes active, because it needs the state
+ * of two other voters (`RabiaEngine.responsesRequiredWithALiveResponder`).
  */
 final class Formation {
+    /** Aether does not start with a shorter list of nodes. */
+    private static final int MIN_NODES = 3;
+
     private Formation() {}
 
     /** While slots are retiring, they may still have seats, so only all the other slots are sure to be a majority. */
     static int neededSlots(Snapshot now) {
-        return now.sightings().size() > now.own().size() ? now.own().size() : now.own().size() - 1;
+        int size = now.own().size();
+        return now.sightings().size() > size ? size : Math.max(MIN_NODES, size - 1);
     }
 
     /** The reports of the slots that could be in a new roster. */
@@ -42,7 +47,7 @@ final class Formation {
         }
         if (now.others().stream().anyMatch(each -> each.kind() == Sighting.Kind.OTHER_CLUSTER)) {
             return Decision.of(Action.WAIT, "the running core nodes have another AETHER_CLUSTER_SECRET. "
-                    + "Restore the secret, or run `aether-infra restart --all`");
+                    + "Restore the secret, or stop all core nodes and then start them: see `aether-infra docs recover`");
         }
         var offered = now.others().stream().flatMap(each -> each.report().stream()).map(Report::roster)
                 .filter(roster -> roster.contains(now.own().id()) && !isAbandoned(now, roster))
@@ -60,8 +65,8 @@ final class Formation {
         if (Resizing.mustRetire(now)) {
             return waitFor("the cluster to give up this node's seat");
         }
-        if (now.seatedOthers().stream().noneMatch(each -> each.has(Flag.VOTES))) {
-            return waitFor("the running core nodes to regain their quorum, or for " + listMissing(now) + " to form a new cluster");
+        if (now.seatedOthers().stream().filter(each -> each.has(Flag.VOTES)).count() < MIN_NODES - 1) {
+            return waitFor(listMissing(now) + " to regain their quorum, or to form a new cluster");
         }
         return Decision.of(Action.JOIN, "joining the running cluster");
     }

@@ -58,7 +58,8 @@ final class Keeper {
         var keys = new SharedKeys(aether);
         var record = exchangeRecord(keys, round.snapshot().slotName());
         boolean isLocked = observeLocks(keys, round);
-        isBusy |= isLocked || round.joinedAt() == 0 || !storage.equals("ok") || sinceCompleteRound.seconds() >= CALM_SECONDS;
+        boolean hasNewVoter = round.snapshot().staying().stream().anyMatch(each -> each.matches(report -> report.phase() == Report.Phase.SEATED));
+        isBusy |= isLocked || hasNewVoter || round.joinedAt() == 0 || !storage.equals("ok") || sinceCompleteRound.seconds() >= CALM_SECONDS;
         if (isLocked && round.joinedAt() > 0) {
             return 0.25; // The CLI waits until the nodes have saved its record.
         }
@@ -81,7 +82,7 @@ final class Keeper {
         boolean leads = round.isLeader() && !isLocked;
         var applied = keys.get(Protocol.KEY_APPLIED);
         boolean isApplied = applied.equals(Long.toString(record.generation())) || (applied.isEmpty() && record.generation() == 0);
-        var plan = new Plan(record, isApplied, leads ? aether.blueprints() : Map.of(), aether.slices(), voters, seats.count());
+        var plan = new Plan(record, isApplied, leads ? aether.blueprints() : Map.of(), aether.slices(), voters, now.seats());
         round.findings().applications = plan.assess(now.own().id());
         status.applications = plan.states();
         shareJars(keys, record, voters, now.own().id());

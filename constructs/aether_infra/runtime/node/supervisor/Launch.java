@@ -8,8 +8,6 @@ record Launch(Settings settings, Keys keys, Path tmp, Path agent) {
     private static final String SAVED = "AETHER_INFRA_SAVED_";
     private static final Pattern REFERENCE = Pattern.compile("\\$\\{env:([^}]*)}");
     private static final Pattern REPOSITORY = Pattern.compile("\"remote:(?:([^:\"]+):)?https?://([^/:\"]+)");
-    /** The port of a peer that only stands for a missing slot. Nothing listens there: see RFC 863. */
-    private static final String NOWHERE = "127.0.0.1:9";
 
     /**
      * Writes the files that Aether reads. The secrets are among them, because Aether's management API lists the variables
@@ -92,20 +90,11 @@ record Launch(Settings settings, Keys keys, Path tmp, Path agent) {
                 settings.text(SAVED + "JAVA_TOOL_OPTIONS")).strip();
     }
 
-    /**
-     * The other processes, as `ID:ADDRESS:PORT`. A node that finds itself in this list loses its role and its zone.
-     *
-     * <p>Aether takes the cluster's size from the length of the list, so a missing slot has an entry that leads nowhere.
-     */
+    /** The other processes, as `ID:ADDRESS:PORT`. A node that finds itself in this list loses its role and its zone. */
     static String listPeers(Snapshot now, List<String> roster) {
-        var peers = new ArrayList<String>();
-        for (var each : now.sightings().subList(0, Math.min(roster.isEmpty() ? now.seats() : now.own().size(), now.sightings().size()))) {
-            var report = each.report().filter(found -> roster.isEmpty() ? now.seatedOthers().contains(each) : roster.contains(found.id()));
-            if (!each.slot().name().equals(now.slotName())) {
-                peers.add(report.map(found -> found.id() + ":" + each.address() + ":" + each.slot().clusterPort())
-                        .orElse(each.slot().name() + "-missing:" + NOWHERE));
-            }
-        }
-        return String.join(",", peers);
+        var peers = roster.isEmpty() ? now.seatedOthers() : now.others().stream().filter(each -> each.matches(report -> roster.contains(report.id()))).toList();
+        return peers.stream()
+                .map(each -> each.report().orElseThrow().id() + ":" + each.address() + ":" + each.slot().clusterPort())
+                .collect(Collectors.joining(","));
     }
 }

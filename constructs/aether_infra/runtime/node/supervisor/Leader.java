@@ -29,7 +29,7 @@ final class Leader {
     boolean lead(Snapshot now, SharedKeys keys, Plan plan, Aether.Seats seats) throws IOException {
         aether.revokeBootstrapKey();
         int chosen = Resizing.chooseSeats(now);
-        if (chosen != seats.count() && now.seats() == seats.count()) {
+        if (chosen != seats.count() && now.own().seats() == seats.count()) {
             Log.line("changing the number of core nodes from " + seats.count() + " to " + chosen + " [" + now + "]");
             aether.resize(seats, chosen);
         }
@@ -68,7 +68,7 @@ final class Leader {
             switch (step.action()) {
                 case START -> start(step.application(), plan);
                 case DELETE -> aether.deleteBlueprint(step.application());
-                case SCALE -> aether.scaleSlice(step.subject(), plan.seats());
+                case SCALE -> aether.scaleSlice(step.subject(), Math.max(plan.seats(), plan.slices().get(step.subject()).target()));
                 case ADOPT -> adopt(step.application(), keys, plan);
                 case WAIT -> { }
             }

@@ -76,7 +76,8 @@ record Plan(
             return isReplaced ? Stream.empty() : Stream.of(new Step(Action.START, id, id));
         }
         return wanted.stream().flatMap(slice -> {
-            if (slices.get(slice).target() < seats) {
+            // Aether would give a new voter its instances only at its next reconciliation, up to 30 seconds later.
+            if (slices.get(slice).target() < seats || !slices.get(slice).states().keySet().containsAll(voters)) {
                 return Stream.of(new Step(Action.SCALE, id, slice));
             }
             return runsSomewhere(slice) ? Stream.empty() : Stream.of(new Step(Action.WAIT, id, slice));
@@ -109,6 +110,6 @@ record Plan(
     }
 
     private List<String> activeNodes(String slice) {
-        return slices.containsKey(slice) ? slices.get(slice).activeNodes().stream().filter(voters::contains).toList() : List.of();
+        return slices.containsKey(slice) ? voters.stream().filter(slices.get(slice)::isActiveOn).toList() : List.of();
     }
 }

@@ -12,7 +12,7 @@ import module java.base;
 final class Resizing {
     private Resizing() {}
 
-    /** The number of seats that the leader should request. */
+    /** The number of seats that the leader should request. It is odd, or Aether would not replace a dead voter. */
     static int chooseSeats(Snapshot now) {
         int size = now.own().size();
         if (!haveSize(now.staying(), size)) {

@@ -36,6 +36,7 @@ final class Run {
         phase = next;
         joinedAt = next == Phase.JOINED ? Clock.unixSeconds() : 0;
         conditions.get(Condition.PHASE).reset();
+        conditions.keySet().removeAll(Snapshot.DERIVED); // A process has no seat while it starts, which must not count later.
     }
 
     /** Queries Aether. If it does not respond, the last view remains, because a failed observation proves nothing. */
@@ -53,7 +54,8 @@ final class Run {
         set(Condition.SILENT, !responds);
         boolean isWorking = hasUsedCpu(process.get()) || responds || applicationPort.responds("/health");
         set(Condition.FROZEN, !isWorking);
-        set(Condition.WRITES_FAIL, findings.writesFail && votes());
+        set(Condition.WRITES_FAIL, (findings.probeFails || findings.isLivelocked) && votes());
+        set(Condition.LIVELOCKED, findings.isLivelocked && votes());
     }
 
     private boolean hasUsedCpu(NodeProcess running) {

@@ -34,6 +34,8 @@ record Snapshot(
         FROZEN,
         OVERLOADED,
         WRITES_FAIL,
+        /** The consensus keeps deciding, but never commits one of this node's writes. That can use all of the CPU. */
+        LIVELOCKED,
         /** The node has joined, and is out of the load balancer. */
         IDLE,
         /** This node's pod is ready. */
@@ -113,9 +115,9 @@ record Snapshot(
     /** The number of seats of the running cluster; 0 if there is none. */
     int seats() {
         var reports = Stream.concat(Stream.of(own), seatedOthers().stream().flatMap(each -> each.report().stream()));
-        // A cluster that has formed without one slot has an even number of voters.
+        // A cluster that has formed without one slot begins with an even number.
         return reports.filter(each -> !each.voters().isEmpty())
-                .mapToInt(each -> each.seats() > 0 ? each.seats() : each.voters().size() | 1)
+                .mapToInt(each -> (each.seats() > 0 ? each.seats() : each.voters().size()) | 1)
                 .max().orElse(0);
     }
 

@@ -8,7 +8,8 @@ final class Status {
     static final class Findings {
         volatile Snapshot.Applications applications = Snapshot.Applications.UNKNOWN;
         volatile int seats;
-        volatile boolean writesFail;
+        volatile boolean probeFails;
+        volatile boolean isLivelocked;
     }
 
     /**

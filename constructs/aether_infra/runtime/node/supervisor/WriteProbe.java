@@ -14,6 +14,7 @@ final class WriteProbe {
     private final Clock sinceProbe = new Clock();
     /** The reports that were written together with the last successful probe. */
     private Map<String, String> written = Map.of();
+    private int decisions;
 
     WriteProbe(Aether aether, Notes notes, Status status) {
         this.aether = aether;
@@ -25,7 +26,7 @@ final class WriteProbe {
     double probe() {
         var round = status.round.filter(each -> each.snapshot().own().has(Report.Flag.VOTES));
         round.ifPresent(this::probe);
-        return round.filter(each -> each.findings().writesFail).isPresent() ? Timeouts.REQUEST : 1;
+        return round.filter(each -> each.findings().probeFails).isPresent() ? Timeouts.REQUEST : 1;
     }
 
     private void probe(Status.Round round) {
@@ -33,25 +34,35 @@ final class WriteProbe {
         var findings = round.findings();
         // A peer that does not vote needs writes to get its seat back, so a stall is then worth finding soon.
         boolean isDegraded = round.snapshot().countOthers(Report.Flag.VOTES) < round.snapshot().own().voters().size() - 1;
-        if (!findings.writesFail && reports.equals(written) && sinceProbe.seconds() < (isDegraded ? Timeouts.WRITE : Timeouts.PROBE)) {
+        int interval = isDegraded || findings.isLivelocked ? Timeouts.WRITE : Timeouts.PROBE;
+        if (!findings.probeFails && reports.equals(written) && sinceProbe.seconds() < interval) {
             return;
         }
         try {
+            findings.isLivelocked = isLivelocked();
             write(round.snapshot().slotName(), reports);
-            if (findings.writesFail) {
+            if (findings.probeFails) {
                 Log.line("the cluster accepts writes again");
             }
-            findings.writesFail = false;
+            findings.probeFails = false;
         } catch (IOException error) {
             // A rejected key proves nothing, because a rotation of the keys may be in progress.
             boolean isRejected = error instanceof Http.StatusException rejection && (rejection.status == 401 || rejection.status == 403);
-            if (!isRejected && !findings.writesFail) {
+            if (!isRejected && !findings.probeFails) {
                 Log.line("the cluster does not accept writes: " + error.getMessage());
             }
-            findings.writesFail = !isRejected;
+            findings.probeFails = !isRejected;
         }
         written = reports;
         sinceProbe.reset();
+    }
+
+    /** In a livelock, a write commits if its hash is lower than that of the one that is stuck. So the probe can succeed. */
+    private boolean isLivelocked() throws IOException {
+        var progress = aether.progress();
+        boolean hasDecided = progress.decisions() != decisions;
+        decisions = progress.decisions();
+        return hasDecided && progress.waitingSeconds() >= Timeouts.PROBE;
     }
 
     private void write(String slot, Map<String, String> reports) throws IOException {
