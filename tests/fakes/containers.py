@@ -63,10 +63,12 @@ def processes(container: int) -> list[int]:
     found = [container]
     for process in found:
         try:
-            children = Path(f"/proc/{process}/task/{process}/children").read_text(encoding="utf-8")
+            threads = list(Path(f"/proc/{process}/task").iterdir())
         except FileNotFoundError, ProcessLookupError:
             continue
-        found += map(int, children.split())
+        for thread in threads:  # Linux lists a child under the thread that has started it
+            with suppress(FileNotFoundError, ProcessLookupError):
+                found += map(int, (thread / "children").read_text(encoding="utf-8").split())
     return found[1:]
 
 

@@ -40,6 +40,7 @@ AGENT_VARIABLES = {"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": CREDENTIALS_PATH}
 class BundleStore:
     def __init__(self) -> None:
         self.fault: Literal["", "damaged", "denied"] = ""
+        self.bundle = pack_bundle()
         store = self
 
         class Handler(BaseHTTPRequestHandler):
@@ -63,7 +64,7 @@ class BundleStore:
             return describe_error(HTTPStatus.FORBIDDEN, "SignatureDoesNotMatch")
         if self.fault == "denied" or path != OBJECT:
             return describe_error(HTTPStatus.FORBIDDEN, "AccessDenied")
-        return HTTPStatus.OK, damage_bundle(pack_bundle()) if self.fault == "damaged" else pack_bundle()
+        return HTTPStatus.OK, damage_bundle(self.bundle) if self.fault == "damaged" else self.bundle
 
 
 class Server(ThreadingHTTPServer):

@@ -177,6 +177,9 @@ class Node(threading.Thread):
         self.starts, self.pause_seconds = 0, 5
         self.address = self.network = ""
         self.stopping = threading.Event()
+        self.may_start = threading.Event()
+        """Clear it to keep the platform from replacing the node."""
+        self.may_start.set()
         self.is_planned = False
         """Whether a step expects the node's next exit."""
         self.may_restart = False
@@ -199,7 +202,7 @@ class Node(threading.Thread):
 
     def run(self) -> None:
         """Run the node, and restart it whenever it exits."""
-        while True:
+        while self.may_start.wait():
             self.starts += 1
             self._connect()
             self.stopping.clear()
