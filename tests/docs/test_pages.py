@@ -77,10 +77,12 @@ def test_contributor_guides_refer_to_existing_code(guide: str) -> None:
 
 def test_pages_and_examples_name_the_default_release() -> None:
     assert f"otherwise {DEFAULT_RELEASE.name} |" in (ROOT / "docs/configuration.md").read_text("utf-8")
-    texts = [
-        path.read_text("utf-8") for path in (*PAGES, *ROOT.glob("apps/**/*.toml"), *ROOT.glob("apps/*.py"))
-    ]
-    assert set(re.findall(r"ghcr\.io/pragmaticalabs/aether-node:[\w.-]+", "".join(texts))) == {DEFAULT_IMAGE}
+    rc4_page = ROOT / "docs/rc4.md"
+    paths = (*PAGES, *ROOT.glob("apps/**/*.toml"), *ROOT.glob("apps/*.py"))
+    texts = [path.read_text("utf-8") for path in paths if path != rc4_page]
+    image = re.compile(r"ghcr\.io/pragmaticalabs/aether-node:[\w.-]+")
+    assert set(image.findall("".join(texts))) == {DEFAULT_IMAGE}
+    assert set(image.findall(rc4_page.read_text("utf-8"))) == {DEFAULT_IMAGE.replace("alpha", "rc4")}
 
 
 def test_readme_code_is_an_excerpt_of_the_example() -> None:

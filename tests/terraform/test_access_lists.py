@@ -11,6 +11,7 @@ from edits import COMPUTE_TYPES, MANAGER, Example
 from team_stacks import CLASSES, IMAGE, TeamStack
 
 from aether_infra import AetherCluster
+from aether_infra.bundle.selection import node_environment
 from aether_infra.clouds import load_config_text
 from aether_infra.cluster.access_lists import ACCESS_VARIABLES
 from aether_infra.errors import ConfigError
@@ -32,7 +33,7 @@ def add_workload(**arguments: Any) -> Any:
 
 
 def read_variables(cluster: AetherCluster) -> dict[str, str]:
-    return {name: value for name, value in cluster.environment("").items() if name in ACCESS_VARIABLES}
+    return {name: value for name, value in node_environment(cluster, "").items() if name in ACCESS_VARIABLES}
 
 
 def list_warnings(construct: Any) -> str:

@@ -190,13 +190,13 @@ def test_the_rules_of_the_nodes_need_no_cloud() -> None:
         name="orders",
         ports=Ports(management=8091),
         health=HealthCheck(timeout_seconds=10),
-        settings={"dht": {"replication": {"target_rf": 3}}},
+        settings={"cluster": {"tls": True}},
     )
     assert {each.path for each in FileRules(cluster, RC4_IMAGE).find_problems()} == {
         "cloud.health.timeout_seconds",
         "cluster.ports.management",
+        "cluster.tls",
         "cluster.version",
-        "dht.replication.target_rf",
     }
 
 

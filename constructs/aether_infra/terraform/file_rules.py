@@ -19,7 +19,7 @@ from aether_infra.config.load import UNKNOWN, check_arguments
 from aether_infra.config.section import CloudSection
 from aether_infra.errors import Problem
 
-SETTINGS: Final = ("cluster.tls", "dht.replication")
+SETTINGS: Final = ("cluster.tls",)
 """The nodes' settings that the rules read."""
 CHECKED_VALUES: Final = re.compile(
     r"cloud\.\w+\.(admin_group_ids|data_volume_gib|idle_timeout_seconds|load_balancer_nodes|\w+_cidr|pod_labels)\b"
