@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import application_api
 import pytest
 
-from aether_infra.applications import repository, responses
+from aether_infra.applications import repository
 from aether_infra.applications.attempt import MAX_REJECTIONS, REPEAT_SECONDS, RETRY_SECONDS, Attempt, Step
 from aether_infra.applications.jars import Blueprint
 from aether_infra.applications.observed import RunningSlice
@@ -138,14 +138,6 @@ def test_the_second_removal_of_a_blueprint_is_a_failure(deployment):
     for has_blueprint in (False, True, False, False, True):
         assert not deployment.poll(has_blueprint=has_blueprint)
     with pytest.raises(CommandError, match="Aether has removed"):
-        deployment.poll(has_blueprint=False)
-
-
-def test_the_rollback_of_an_earlier_attempt_is_not_a_failure(deployment, monkeypatch):
-    monkeypatch.setattr(responses, "read_rollback_cause", lambda *_: "no database")
-    assert not deployment.poll(has_blueprint=False)
-    assert not deployment.poll("LOADING", after=REPEAT_SECONDS / 2)
-    with pytest.raises(CommandError, match="was rolled back: no database"):
         deployment.poll(has_blueprint=False)
 
 

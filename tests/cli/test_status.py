@@ -153,7 +153,7 @@ def test_another_service_is_not_mistaken_for_a_node(
                 "application_url": {"value": "http://127.0.0.1"},
                 "runtime": {"value": {"ports": {"management": "PORT"}}},
             },
-            "http://127.0.0.1:PORT/api/v1/warnings does not respond",
+            "http://127.0.0.1:PORT/api/v1/whoami does not respond",
         ),
         (
             {"runtime": {"value": {"management_url": "http://localhost:PORT"}}},

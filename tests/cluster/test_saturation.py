@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given, seed
 from hypothesis import strategies as st
 
-from aether_infra.cluster.dialects import RC4
+from aether_infra.cluster.aether_versions import RC4_RELEASE
 from aether_infra.cluster.saturation import PROBE_KEY, describe_saturation, parse_utilizations
 
 
@@ -18,7 +18,7 @@ def test_one_busy_node_or_none_is_no_saturation(utilizations: list[float]) -> No
 )
 def test_the_advice_names_a_possible_edit(nodes: int, edit: str) -> None:
     assert f"81% of their CPU. To add capacity, {edit}" in describe_saturation(
-        [0.81] * nodes, nodes, dialect=RC4
+        [0.81] * nodes, nodes, dialect=RC4_RELEASE.dialect
     )
 
 

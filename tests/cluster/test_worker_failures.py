@@ -6,8 +6,8 @@ import random
 import pytest
 from application_api import TRACE
 
-from aether_infra.applications.responses import MAX_CAUSE_LENGTH, _root_cause
-from aether_infra.cluster.jvm_report import JvmReport, format_repaired
+from aether_infra.applications.responses import MAX_CAUSE_LENGTH, root_cause
+from aether_infra.cluster.jvm_report import JvmReport, Repairs, format_repaired
 from aether_infra.cluster.protocol import BUILD_DIGITS, BUILD_MARK
 from aether_infra.cluster.worker_report import WorkerReport
 
@@ -57,8 +57,12 @@ CAUSES = {
 @pytest.mark.parametrize("reason", CAUSES.values(), ids=CAUSES)
 def test_a_worker_quotes_the_same_cause_as_a_core_node(report_after, reason):
     report = report_after(reason)
-    assert report.reason == f"{PREFIX}: {_root_cause(reason)}"
-    assert (report.state, report.failed_generation, report.jvm) == ("serving", 7, JvmReport())
+    assert report.reason == f"{PREFIX}: {root_cause(reason)}"
+    assert (report.state, report.failed_generation, report.jvm) == (
+        "serving",
+        7,
+        JvmReport(Repairs.OFF, used_mib=0),
+    )
 
 
 @pytest.mark.parametrize("seed", range(3))

@@ -219,7 +219,7 @@ def test_a_command_that_deploys_writes_nothing(command, tmp_path: Path, monkeypa
 
 
 @pytest.mark.parametrize(
-    "command", ["status", "logs", "key", "key rotate --yes", "app backup backup.zip", "tunnel"]
+    "command", ["status", "logs", "key", "key rotate", "app backup backup.zip", "tunnel"]
 )
 def test_a_command_that_operates_gets_as_far_as_the_state(
     command, tmp_path: Path, monkeypatch, capsys

@@ -2,7 +2,7 @@
 
 - `application_api.py` has the deployment bugs of 1.0.0-alpha that always occur, for tests of commands.
   `faulty_aether.py` adds those that depend on timing, for the simulation.
-- `current_aether.py` is 1.0.0-rc4 and later.
+- `runtime_cluster.py` is 1.0.0-rc4.
 """
 
 from __future__ import annotations

@@ -2,11 +2,10 @@
 
 import asyncio
 import json
-from collections.abc import Sequence
 
 import httpx
 import pytest
-from current_aether import Api
+from runtime_cluster import RuntimeCluster
 from virtual_time import run
 
 from aether_infra.cluster.aether_versions import DEFAULT_RELEASE, RELEASES, Release
@@ -19,22 +18,20 @@ from aether_infra.manager.journal import Operation
 
 SIZE = {"core_nodes": 3, "min_nodes": 4, "max_nodes": 6}
 NAMES = ["node-1", "node-2", "node-3"]
-SLOT_IDS = [f"node-{number}-r0000000{number}" for number in (1, 2, 3)]
+SLOT_IDS = [f"node-{number}-r{number:012x}" for number in (1, 2, 3)]
 
 
 class CurrentNodes(httpx.AsyncBaseTransport):
-    """A cluster whose nodes run the strict fake of the current Aether, or the April release if `april` is set."""
+    """A cluster whose nodes run the fake of Aether 1.0.0-rc4, or the April release if `april` is set."""
 
-    def __init__(self, ids: Sequence[str] = (*NAMES, "worker-1"), prefix: str = "/api/v1") -> None:
+    def __init__(self, prefix: str = "/api/v1") -> None:
         clock = asyncio.get_running_loop().time
         self.cloud = DemoCloud(AetherCluster(name="orders", **SIZE), clock, boot_seconds=0)
         self.cloud.create_node(NodeSpec(node_id="worker-1"))
-        self.apis = {
-            node.address: Api(id_, list(ids[:3]), {API_KEY: "OPERATOR"}, prefix)
-            for node, id_ in zip(self.cloud.list_nodes(), ids, strict=False)
-        }
-        for api in self.apis.values():
-            api.alive = list(ids[:3])
+        self.cluster = RuntimeCluster(SLOT_IDS, {API_KEY: "OPERATOR"})
+        ids = [*SLOT_IDS, "worker-1"]
+        self.processes = {node.address: id_ for node, id_ in zip(self.cloud.list_nodes(), ids, strict=True)}
+        self.prefix = prefix
         self.april = False
         self.overrides: dict[str, int] = {}
         """Status to respond with, by the end of the URL."""
@@ -42,13 +39,16 @@ class CurrentNodes(httpx.AsyncBaseTransport):
     async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
         if self.april or request.url.port == self.cloud.cluster.ports.health:
             return await DemoAether(self.cloud).handle_async_request(request)
-        if request.url.host not in self.apis:
+        process = self.processes[request.url.host]
+        if process in SLOT_IDS and process not in self.cluster.state.started_at:
             raise httpx.ConnectError("refused", request=request)
         for suffix, status in self.overrides.items():
             if str(request.url).endswith(suffix):
                 return httpx.Response(status, stream=httpx.ByteStream(b"not JSON"))
-        status, body = self.apis[request.url.host].handle(request.method, request.url.path, API_KEY, b"")
-        return httpx.Response(status, stream=httpx.ByteStream(json.dumps(body).encode()))
+        path = request.url.path if self.prefix == "/api/v1" else request.url.path.replace("/api/v1", "/gone")
+        status, body = self.cluster.handle(process, request.method, path, API_KEY, b"")
+        content = body if isinstance(body, bytes) else json.dumps(body).encode()
+        return httpx.Response(status, stream=httpx.ByteStream(content))
 
     async def read_health(self, release: Release) -> Health:
         client = AetherClient(release, quorum=2, api_key=API_KEY, transport=self)
@@ -61,47 +61,42 @@ class CurrentNodes(httpx.AsyncBaseTransport):
         return create_manager(runtime, self.cloud, ":memory:", api_key=API_KEY, transport=self)
 
 
-def read_slot_health(alive: list[str], leader: str) -> Health:
+def read_health_without(dead: list[str], release: Release = RELEASES[-1]) -> Health:
     async def scenario() -> Health:
-        nodes = CurrentNodes(SLOT_IDS)
-        nodes.apis = {address: api for address, api in nodes.apis.items() if api.node_id in alive}
-        for api in nodes.apis.values():
-            api.alive, api.leader = alive, leader
-        health = await nodes.read_health(RELEASES[-1])
-        assert not any(api.not_found for api in nodes.apis.values())
+        nodes = CurrentNodes()
+        del nodes.cloud.instances[next(reversed(nodes.cloud.instances))]
+        for process in dead:
+            nodes.cluster.state.remove(process)
+        health = await nodes.read_health(release)
+        assert not nodes.cluster.not_found
         return health
 
     return run(scenario)
 
 
 def test_nodes_are_reported_by_their_slots() -> None:
-    health = read_slot_health(SLOT_IDS[1:], leader=SLOT_IDS[1])
+    health = read_health_without(SLOT_IDS[:1])
     assert (health.serving, health.leader) == ({"node-2", "node-3"}, "node-2")
     assert health.cpu == {"node-2": 0.25, "node-3": 0.25}
     assert health.has_quorum(2)
 
 
-def test_cluster_that_has_not_formed_is_live_without_a_quorum() -> None:
-    health = read_slot_health(SLOT_IDS[:2], leader="")
-    assert health.live == {"node-1", "node-2"}
+def test_a_node_that_is_left_alone_is_live_without_a_quorum() -> None:
+    health = read_health_without(SLOT_IDS[1:])
+    assert health.live == {"node-1"}
     assert not health.has_quorum(2)
 
 
-@pytest.mark.parametrize("prefix", ["/api/v1", "/api"], ids=["rc4", "rc1"])
-def test_probed_dialect_overrides_the_configured_release(prefix: str) -> None:
-    health = run(lambda: read_default_health(prefix))
+def test_probed_dialect_overrides_the_configured_release() -> None:
+    health = read_health_without([], DEFAULT_RELEASE)
     assert (health.serving, health.leader) == ({*NAMES}, "node-1")
     assert health.cpu.keys() == health.serving
-
-
-async def read_default_health(prefix: str) -> Health:
-    return await CurrentNodes(prefix=prefix).read_health(DEFAULT_RELEASE)
 
 
 def test_failed_probe_is_not_mistaken_for_a_missing_route() -> None:
     async def scenario() -> None:
         nodes = CurrentNodes(prefix="/api/v2")
-        nodes.overrides["/api/v1/warnings"] = 503
+        nodes.overrides["/api/v1/whoami"] = 503
         health = await nodes.read_health(DEFAULT_RELEASE)
         assert (health.ready, health.unrecognized) == (set(), set())
 
@@ -133,7 +128,7 @@ def test_core_node_is_only_deregistered_where_a_drain_would_stop_it() -> None:
             await asyncio.sleep(60)
             assert [operation.state for operation in manager.journal.latest()] == ["succeeded"]
         assert [each.node_id for each in nodes.cloud.instances.values() if not each.registered] == ["node-3"]
-        assert not any(api.not_found for api in nodes.apis.values())
+        assert not nodes.cluster.not_found
 
     run(scenario)
 
@@ -143,7 +138,7 @@ def test_core_node_is_only_deregistered_where_a_drain_would_stop_it() -> None:
     [
         ("/api/v2", "", "API of node-1, node-2, node-3 is not recognized"),
         ("/api/v1", "/health/ready", "API of node-1, node-2, node-3 is not recognized"),
-        ("/api/v1", "/nodes/status/node-2", "API of node-2 is not recognized"),
+        ("/api/v1", f"/nodes/status/{SLOT_IDS[1]}", "API of node-2 is not recognized"),
         ("/api/v1", "/health/live", "keeps 1 worker"),
         ("/api/v1", "/metrics", "keeps 1 worker"),
         ("/api/v1", "/nodes/lifecycle", "keeps 1 worker"),

@@ -3,23 +3,22 @@
 import shlex
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from itertools import groupby
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import Mock
 
-import current_aether
 import pytest
 from attrs import evolve
+from runtime_supervisors import SupervisedCluster
 
 from aether_infra.cli import key, restart
 from aether_infra.cli.main import run
 from aether_infra.cli.target_options import Target
 from aether_infra.cluster.aether_versions import DEFAULT_RELEASE, RELEASES
 from aether_infra.cluster.api_keys import API_KEY, API_KEYS, CLIENT_KEY, generated_values, parse_api_keys
-from aether_infra.cluster.dialects import ALPHA, RC3, RC4
-from aether_infra.errors import CommandError
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.operations import key_rotation, node_health, rolling_restart
 from aether_infra.operations.restart_lock import EXPIRY_SECONDS, LockRecord, Progress
 from aether_infra.remote.access import ClusterAccess
@@ -55,7 +54,6 @@ class Model:
         self.in_use = {"admin", "client"}
         self.steps_left = -1
         self.reloads = True
-        self.dialect = ALPHA
         self.lock = ""
         self.unreachable: set[str] = set()
         self.boot_queries = 0
@@ -133,26 +131,23 @@ class Model:
             self.running[node.name] = dict(self.store)
         self.step()
 
-    def restart_together(self, nodes: list[PlatformNode]) -> None:
-        self.restarts.append("+".join(node.name for node in nodes))
-
     @contextmanager
     def open_api(self, _: object, value: str) -> Iterator[ManagementApi]:
         if not all(value in self.accepted(node) for node in CORE):
             raise ApiError("wrong key", 403)
-        yield ManagementApi("http://model", value, self.dialect)
+        yield ManagementApi("http://model", value, ALPHA)
 
     def read_views(self, api: ManagementApi, _: object) -> list[Any]:
         view = node_health.read_membership(api)
         return [evolve(view, observer=name) for name in view.connected_core]
 
     def fetch(self, path: str) -> Any:
-        if path == self.dialect.routes.topology:
+        if path == ALPHA.routes.topology:
             return {"coreNodes": CORE}
-        if path == self.dialect.routes.config_overrides:
+        if path == ALPHA.routes.config_overrides:
             serving = (name for name in self.running.keys() - CORE - self.down if not self.booting.get(name))
             return {f"aether-infra.worker.{name}": "- serving 0;;;" for name in serving}
-        if path != self.dialect.routes.status:
+        if path != ALPHA.routes.status:
             raise ApiError(f"{path} not found", 404)
         nodes = [{"id": name} for name in CORE if name not in self.down and not self.booting.get(name)]
         self.booting = {name: left - 1 for name, left in self.booting.items() if left}
@@ -186,13 +181,6 @@ def test_a_node_that_is_down_restarts_first_and_the_leader_last(model: Model) ->
     model.down = {"node-3"}
     assert run(["restart", "--all"]) == 0
     assert model.restarts == ["node-3", "node-2", "node-1", "worker-1"]
-
-
-def test_the_quorum_check_uses_the_api_that_the_nodes_serve(model: Model) -> None:
-    """An image tag can move to a release with other routes than the configured one."""
-    model.dialect = RC3
-    assert run(["restart", "node-2"]) == 0
-    assert model.restarts == ["node-2"]
 
 
 def test_a_restart_never_loses_the_quorum(model: Model, capsys: pytest.CaptureFixture[str]) -> None:
@@ -346,34 +334,6 @@ def test_an_interrupted_restart_releases_the_lock_and_says_how_to_continue(
     assert (record.token, record.progress.done) == ("", {"2"})
 
 
-def test_retiring_revokes_the_key_that_aether_prints_into_its_log(monkeypatch: pytest.MonkeyPatch) -> None:
-    model, node = Model(), current_aether.Api("node-1", CORE, {"admin": "ADMIN"})
-    model.cluster = evolve(model.cluster, release=RELEASES[-1], outputs={})
-    del model.running["worker-1"]
-
-    def status() -> int:
-        return node.handle("GET", RC4.routes.status, current_aether.BOOTSTRAP_KEY, b"")[0]
-
-    with current_aether.serve(node) as url:
-        for module in (key_rotation, node_health):
-            monkeypatch.setattr(
-                module, "open_api", lambda _, key: nullcontext(ManagementApi.connect(url, key))
-            )
-        # Without a backup, a full restart empties Aether's store, and the leader derives the same key again.
-        monkeypatch.setattr(model, "restart_together", lambda _: node.state.pop("revoked", None))
-        with monkeypatch.context() as leaderless:
-            leaderless.setattr(key_rotation, "BOOTSTRAP_SECONDS", 0)
-            leaderless.setattr(current_aether.Api, "_list_keys", lambda *_: [])
-            with pytest.raises(CommandError, match=r"was not revoked\. Repeat this command"):
-                key_rotation.retire_keys(model.access())
-        assert status() == 200
-        for _ in range(2):
-            key_rotation.retire_keys(model.access())
-            assert status() == 403
-    node.state.pop("revoked")
-    assert status() == 200
-
-
 def test_a_second_rotation_is_rejected_until_the_old_keys_are_retired(model: Model) -> None:
     assert run(["key", "rotate"]) == 0
     before = dict(model.store)
@@ -428,6 +388,65 @@ def test_the_remedies_lead_through_an_interrupted_and_an_unretired_rotation(
         assert run(["key", refused]) == 1
         assert follow_remedy(capsys) == 0
     assert "admin" not in model.accepted("node-1")
+
+
+@pytest.fixture
+def slots(monkeypatch: pytest.MonkeyPatch) -> Iterator[tuple[Model, SupervisedCluster]]:
+    """The model with the management API of Aether 1.0.0-rc4. A restarted node gets its seat some requests later."""
+    model, cluster = Model(), SupervisedCluster()
+    model.cluster = evolve(model.cluster, release=RELEASES[-1], outputs={})
+    del model.running["worker-1"]
+    requests_left: dict[str, int] = {}
+
+    def restart_slot(node: PlatformNode) -> None:
+        assert not requests_left, "another node has not rejoined"
+        Model.restart(model, node)
+        with suppress(IndexError):
+            cluster.state.remove(cluster.process(node.name))
+        assert cluster.state.has_quorum
+        cluster.start(node.name, gets_seat=False)
+        requests_left[node.name] = 3
+
+    def open_api(_: object, value: str) -> Any:
+        cluster.keys = dict.fromkeys(set.intersection(*map(model.accepted, CORE)), "ADMIN")
+        for slot in list(requests_left):
+            requests_left[slot] -= 1
+            if not requests_left[slot]:
+                del requests_left[slot]
+                cluster.seat(slot)
+        return nullcontext(ManagementApi.connect(url, value))
+
+    monkeypatch.setattr(model, "restart", restart_slot)
+    monkeypatch.setattr(Target, "find", lambda _: model.cluster)
+    for module in (key, restart):
+        monkeypatch.setattr(module, "open_access", lambda _: nullcontext(model.access()))
+    for module in (key_rotation, node_health):
+        monkeypatch.setattr(module, "open_api", open_api)
+    monkeypatch.setattr(rolling_restart, "QUORUM_SECONDS", 0)
+    monkeypatch.setattr("aether_infra.remote.polling.POLL_SECONDS", 0)
+    monkeypatch.delenv("AETHER_API_KEY", raising=False)
+    with cluster.serve() as url:
+        yield model, cluster
+
+
+def test_a_slot_restarts_only_once_the_others_have_their_seats(slots, capsys) -> None:
+    model, cluster = slots
+    cluster.state.remove(cluster.process("node-1"))
+    assert run(["restart", "node-3"]) == 1
+    assert "node-3 was not restarted: node-1 is down" in capsys.readouterr().err
+    assert run(["restart", "--all"]) == 0
+    assert model.restarts == ["node-1", "node-3", "node-2"]
+    assert run(["restart", cluster.process("node-2")]) == 0
+    assert len(cluster.state.live_voters) == 3
+
+
+def test_the_keys_of_slots_rotate_with_rolling_restarts(slots) -> None:
+    model, _ = slots
+    assert run(["key", "rotate"]) == 0
+    model.in_use = {model.store[CLIENT_KEY]}
+    assert run(["key", "retire"]) == 0
+    assert sorted(model.restarts) == sorted(3 * CORE)
+    assert not any(model.accepted(node) & {"admin", "service", "client"} for node in CORE)
 
 
 def test_the_remedy_for_a_missing_route_restarts_without_it(

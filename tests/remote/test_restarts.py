@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from deployed_cluster import LABELS, NODES, READY, TASKS, Deployment, task
+from deployed_cluster import LABELS, READY, TASKS, Deployment, task
 from prerequisites import require_linux
 
 from aether_infra.cli.main import run
@@ -39,15 +39,6 @@ def test_a_fargate_restart_waits_until_the_new_task_is_healthy(deployed: Deploym
     assert commands[commands.index("aws ecs update-service") + 1 :][: len(stages)] == [
         "aws ecs describe-tasks"
     ] * len(stages)
-
-
-def test_fargate_redeploys_all_services_before_it_waits(deployed: Deployment) -> None:
-    new = tasks(*(task(node, 10 + index) for index, node in enumerate(NODES)))
-    then = [["aws ecs update-service", each] for each in ({}, {}, new)]
-    deployed.create("aws", {"aws ecs update-service": {}, "then": then})
-    with open_access(Target().find()) as access:
-        access.restarter.restart_together(access.nodes.find("core"))
-    assert deployed.values("aws ecs update-service", "--service") == [f"shop-{node}" for node in NODES]
 
 
 def test_a_fargate_worker_is_stopped(deployed: Deployment) -> None:
@@ -95,13 +86,11 @@ def pods(generation: str) -> dict[str, Any]:
     return {"kubectl get pods": {"items": [{"metadata": each, "status": READY} for each in listed]}}
 
 
-def test_kubernetes_deletes_all_pods_in_one_call(deployed: Deployment) -> None:
+def test_a_forced_restart_deletes_the_pod(deployed: Deployment) -> None:
     deployed.create("kubernetes", {"kubectl delete pod *": "", "then": [["kubectl delete pod", pods("new")]]})
     with open_access(Target().find()) as access:
-        access.restarter.restart_together(access.nodes.find("core"))
-    assert [call["words"] for call in deployed.calls("kubectl delete pod")] == [
-        [f"aether-node-{n}" for n in range(3)]
-    ]
+        access.restarter.force_restart(access.nodes.find("core")[1])
+    assert [call["words"] for call in deployed.calls("kubectl delete pod")] == [["aether-node-1"]]
 
 
 def test_a_deletion_waits_for_the_old_pods_but_not_for_new_ones_of_their_name(deployed: Deployment) -> None:
@@ -168,20 +157,6 @@ def test_the_vm_gate_waits_until_the_node_has_joined(
     assert (DONE in run_on_fake_vm(call["stdin"], joins_at)) == passes
     expected = ["systemctl restart aether.service", *["engine exec aether test -e /tmp/joined"] * probes]
     assert Path("calls").read_text("utf-8").splitlines() == expected
-
-
-def test_vms_that_restart_together_are_all_stopped_before_any_is_awaited(deployed: Deployment) -> None:
-    second = ("digitalocean_droplet", {"name": "shop-node-2", "ipv4_address": "192.0.2.2"})
-    deployed.create("droplets", {"ssh root@192.0.2.1": DONE, "ssh root@192.0.2.2": DONE}, resources=[second])
-    with open_access(Target().find()) as access:
-        access.restarter.restart_together(access.nodes.find("core"))
-    Path("settings.sh").write_text("ENGINE=engine", "utf-8")
-    Path("clock").write_text("0", "utf-8")
-    for call in deployed.calls("ssh"):
-        run_on_fake_vm(call["stdin"], joins_at=0)
-    queued = ["systemctl restart --no-block aether.service"]
-    awaited = ["systemctl start aether.service", "engine exec aether test -e /tmp/joined"]
-    assert Path("calls").read_text("utf-8").splitlines() == queued * 2 + awaited * 2
 
 
 def test_an_oracle_restart_waits_for_the_reboot_and_the_health_check(deployed: Deployment) -> None:

@@ -9,7 +9,6 @@ from attrs import frozen
 
 from aether_infra.applications import responses
 from aether_infra.applications.observed import RunningSlice
-from aether_infra.cluster.dialects import Bug
 from aether_infra.cluster.membership import Membership
 from aether_infra.errors import CommandError
 from aether_infra.remote.management_api import ApiError, ManagementApi
@@ -126,10 +125,8 @@ class Attempt:
         if self._is_present and not is_present:
             self._removals += 1
         self._is_present = is_present
-        may_be_ignored = self._api.dialect.has(Bug.IGNORES_BLUEPRINTS) and not all(
-            each.instances for each in slices
-        )
-        self._has_effect = is_present and not may_be_ignored
+        # The leader can store a blueprint, and then ignore it.
+        self._has_effect = is_present and all(each.instances for each in slices)
 
     def _outlives(self, failures: str, slices: Sequence[RunningSlice], *, is_accepted: bool) -> bool:
         """Whether most instances of every slice serve despite failures. Raises a CommandError if they never will."""
@@ -146,14 +143,8 @@ class Attempt:
 
     def _check_removal(self) -> None:
         """Raise a CommandError if Aether has removed the blueprint."""
-        id_ = self._step.id
-        is_removed = self._is_acknowledged and not self._is_present
-        # Right after the request, the status may still describe an earlier attempt.
-        is_settled = self._was_sent_before(time.monotonic() - REPEAT_SECONDS / 2)
-        if is_removed and is_settled and (cause := responses.read_rollback_cause(self._api, id_)):
-            raise CommandError(f"{id_} was rolled back: {cause}")
         if self._removals > 1:  # The first removal may be Aether repeating an earlier deletion.
-            raise CommandError(f"Aether has removed {id_}. The cause is in aether-infra logs")
+            raise CommandError(f"Aether has removed {self._step.id}. The cause is in aether-infra logs")
 
 
 class _NewFailures:

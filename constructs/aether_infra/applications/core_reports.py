@@ -11,12 +11,16 @@ from typing import Final, Self
 from attrs import frozen
 
 from aether_infra.applications.desired import Record, SharedState
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.remote.management_api import ApiError, ManagementApi
+from aether_infra.remote.member_list import read_statuses
 
 START_SECONDS: Final = 180
 """The time after its start by which a node is in the load balancer or reports `not-serving`."""
 REPORT_SECONDS: Final = 120
 """The age at which a report is outdated. A supervisor confirms its problems about once a minute, with a test write."""
+STATUS_SECONDS: Final = 3
+"""How long a node may take to tell its uptime."""
 
 
 @frozen
@@ -32,7 +36,11 @@ class CoreReports:
     def read(cls, api: ManagementApi, state: SharedState, nodes: Collection[str]) -> Self:
         """Read when the nodes have started. If that fails, no node counts as starting."""
         on_duty_at = {}
-        if state.reports and api.dialect.reuses_ids:
+        if state.reports and api.dialect is not ALPHA:
+            with suppress(ApiError):
+                statuses = read_statuses(api, STATUS_SECONDS)
+                on_duty_at = {each.members.observer: time.time() - each.uptime_seconds for each in statuses}
+        elif state.reports:
             with suppress(ApiError), api.expecting("list of lifecycle states"):
                 on_duty_at = {
                     each["nodeId"]: each["updatedAt"] // 1000 for each in api.fetch(api.routes.lifecycles)

@@ -14,6 +14,7 @@ from attrs import define, evolve, field, frozen
 from aether_infra.errors import CommandError
 from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import WRITE_ATTEMPTS, WRITE_SECONDS, ApiError, ManagementApi
+from aether_infra.runtime.responses import NO_QUORUM
 
 REQUEST_SECONDS: Final = 2
 TRANSFER_SECONDS: Final = 15
@@ -99,7 +100,7 @@ class FailoverApi(ManagementApi):
             try:
                 response = self.at_most(seconds).current.send(method, path, body, type_)
             except ApiError as error:
-                is_isolated = str(error).endswith(" is inactive")  # ConsensusError.NodeInactive
+                is_isolated = str(error).endswith((" is inactive", NO_QUORUM))  # ConsensusError.java
                 if error.status not in NODE_FAILURES and not is_isolated:
                     raise
                 self._recover(error, is_isolated=is_isolated)

@@ -19,7 +19,6 @@ from aether_infra.applications.instances import read_instances
 from aether_infra.applications.jars import Blueprint, base_of
 from aether_infra.applications.observed import RunningSlice
 from aether_infra.applications.session import Patience, Session
-from aether_infra.cluster.dialects import Bug
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import CommandError
@@ -96,7 +95,7 @@ class SliceRollout:
             request_seconds = self._request_seconds(attempt) if patience else DEPLOY_SECONDS
             attempt.send_if_due(now, request_seconds + self._session.load_seconds)
             slices = self._read_slices(step.slices, nodes)
-            if migrating := self._check_migrations(step.datasources):
+            if migrating := responses.check_migrations(self._api, step.datasources):
                 clock.restart()
             clock.observe((each.artifact, state) for each in slices for state in each.instances.items())
             if attempt.serves(slices, nodes) and not migrating:
@@ -167,35 +166,12 @@ class SliceRollout:
             if 2 * len(each.active) < each.wanted:
                 raise CommandError(f"{each.progress}. Run the command again once aether-infra status passes")
 
-    def scale(self, version: Version, before: Version) -> None:
-        """Apply changed instance counts. A blueprint leaves the count of a running slice to the autoscaler."""
-        counts = {base_of(name): entry.instances for name, entry in before.slices.items()}
-        for name, entry in version.slices.items():
-            if counts.get(base_of(name), entry.instances) != entry.instances:
-                body = {"artifact": name, "instances": entry.instances}
-                self._api.write("POST", self._api.routes.scale, body)
-
     def wait_for_migrations(self) -> None:
         """Wait until no migration of any application is in progress: until then, Aether activates no slice."""
         for _ in self._session.poll("another migration is in progress: see aether-infra status"):
             migrations = responses.read_migrations(self._api).values()
             if all(each.status in {"COMPLETED", "FAILED"} for each in migrations):
                 return
-
-    def _check_migrations(self, datasources: Collection[str]) -> str:
-        """Describe the migrations in progress. Raises a CommandError if one has failed."""
-        if not datasources:
-            return ""
-        for datasource, migration in responses.read_migrations(self._api).items():
-            if datasource not in datasources or migration.status == "COMPLETED":
-                continue
-            if migration.status == "FAILED":
-                raise CommandError(
-                    f"the migrations of [{datasource}] up to {migration.last_script} failed. The leader's log has "
-                    "the database's error: aether-infra logs"
-                )
-            return f"the migrations of [{datasource}] are {migration.status}"
-        return ""
 
     @property
     def _first_request_seconds(self) -> float:
@@ -224,12 +200,9 @@ class SliceRollout:
 
     def _read_slices(self, counts: Mapping[str, int], nodes: Membership) -> list[RunningSlice]:
         instances = self._read_instances(nodes)
-        is_pinned = self._api.dialect.has(Bug.DROPS_ROUTES)
-        targets = {} if is_pinned else responses.read_targets(self._api)
         limit = len(nodes.connected_core)
         return [
-            RunningSlice(name, min(count, limit, targets.get(name, count)), instances.get(name, {}))
-            for name, count in counts.items()
+            RunningSlice(name, min(count, limit), instances.get(name, {})) for name, count in counts.items()
         ]
 
     def _find_blueprints(self, id_: str) -> list[str]:

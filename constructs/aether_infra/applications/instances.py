@@ -12,6 +12,7 @@ from aether_infra.applications.desired import SharedState
 from aether_infra.applications.responses import ListedSlice, read_activations, read_slices
 from aether_infra.cluster.dialects import Bug
 from aether_infra.remote.management_api import ManagementApi
+from aether_infra.remote.member_list import read_status
 
 STARTING: Final = frozenset({"LOAD", "LOADING", "LOADED", "ACTIVATE", "ACTIVATING"})
 LOST: Final = "LOST"
@@ -21,8 +22,11 @@ LOST: Final = "LOST"
 def read_instances(api: ManagementApi) -> dict[str, dict[str, str]]:
     """The state of every instance, by artifact and node."""
     slices = read_slices(api)
-    if not slices or not api.dialect.has(Bug.MISREPORTS_INSTANCES):
-        return {each.artifact: dict(each.states) for each in slices}
+    if not slices:
+        return {}
+    if not api.dialect.has(Bug.MISREPORTS_INSTANCES):
+        status = read_status(api)
+        return {each.artifact: status.select_running(each.states) for each in slices}
     inactive = SharedState.read(api).inactive
     is_starting = any(STARTING.intersection(each.states.values()) for each in slices)
     activated = read_activations(api) if is_starting else {}

@@ -13,6 +13,7 @@ from aether_infra.applications.desired import Record, SharedState, Version, dele
 from aether_infra.applications.jars import base_of
 from aether_infra.applications.lock import LockLostError
 from aether_infra.applications.session import Session
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.protocol import REPLACING, Key
 from aether_infra.errors import CommandError
@@ -29,10 +30,11 @@ KEEPER_SETTING: Final = "infra.keeper"
 def is_restored(api: ManagementApi, state: SharedState, nodes: Membership) -> bool:
     """Whether the record has every finished deployment. After a restart of all nodes, only the disks have them.
 
-    A quorum saves each deployment, so the reports of any quorum include it. Nodes without a supervisor never report.
+    A quorum saves each deployment, so the reports of any quorum include it. Nodes without a supervisor never report,
+    and only those of Aether 1.0.0-alpha can be used that way.
     """
     if not state.reports:
-        return KEEPER_SETTING not in responses.read_settings(api)
+        return api.dialect is ALPHA and KEEPER_SETTING not in responses.read_settings(api)
     saved = _saved_generations(state, nodes)
     has_reports = len(saved) >= min(nodes.quorum, len(nodes.connected_core))
     return has_reports and all(each <= state.record.generation for each in saved)

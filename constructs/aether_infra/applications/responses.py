@@ -2,14 +2,15 @@
 
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from http import HTTPStatus
 from typing import Final, NamedTuple
-from urllib.parse import quote
 
 from attrs import frozen
 
+from aether_infra.errors import CommandError
 from aether_infra.remote.management_api import ApiError, ManagementApi
+from aether_infra.runtime.responses import slot_of
 
 MAX_CAUSE_LENGTH: Final = 500
 STACK_FRAME: Final = re.compile(r"at \S+\(.*\)|\.\.\. \d+ more|(Composite|Cause):")
@@ -115,6 +116,22 @@ def read_migrations(api: ManagementApi) -> dict[str, Migration]:
         }
 
 
+def check_migrations(api: ManagementApi, datasources: Collection[str]) -> str:
+    """Describe the migrations in progress. Raises a CommandError if one has failed."""
+    if not datasources:
+        return ""
+    for datasource, migration in read_migrations(api).items():
+        if datasource not in datasources or migration.status == "COMPLETED":
+            continue
+        if migration.status == "FAILED":
+            raise CommandError(
+                f"the migrations of [{datasource}] up to {migration.last_script} failed. The leader's log has "
+                "the database's error: aether-infra logs"
+            )
+        return f"the migrations of [{datasource}] are {migration.status}"
+    return ""
+
+
 def read_settings(api: ManagementApi) -> dict[str, str]:
     """The settings of a node, by dotted key."""
     with api.expecting("configuration"):
@@ -125,7 +142,8 @@ def read_activations(api: ManagementApi) -> dict[tuple[str, str], bool]:
     """Whether the latest event of an instance is its activation, by artifact and node."""
     with api.expecting("list of events"):
         return {
-            (each["details"]["artifact"], each["details"]["nodeId"]): each["type"] == "DEPLOYMENT_COMPLETED"
+            (each["details"]["artifact"], slot_of(each["details"]["nodeId"])): each["type"]
+            == "DEPLOYMENT_COMPLETED"
             for each in api.fetch(api.routes.events)
             if each["type"].startswith("DEPLOYMENT_")
         }
@@ -138,22 +156,13 @@ def read_failures(api: ManagementApi) -> list[Failure]:
         for event in api.fetch(api.routes.events):
             if event["type"] == "DEPLOYMENT_FAILED":
                 details = event["details"]
-                cause = _root_cause(details.get("reason", ""))
-                failures.append(Failure(json.dumps(event), details["artifact"], details["nodeId"], cause))
+                cause = root_cause(details.get("reason", ""))
+                node = slot_of(details["nodeId"])
+                failures.append(Failure(json.dumps(event), details["artifact"], node, cause))
     return failures
 
 
-def read_rollback_cause(api: ManagementApi, id_: str) -> str:
-    """Why Aether has rolled back a blueprint; empty if it has not, or if this version of Aether does not report it."""
-    if not api.dialect.failed_statuses:
-        return ""
-    with api.expecting("blueprint status"):
-        status = api.fetch(api.routes.blueprint_status.format(quote(id_)))
-        has_failed = status["overallStatus"] in api.dialect.failed_statuses
-        return _root_cause(status["cause"]) if has_failed else ""
-
-
-def _root_cause(reason: str) -> str:
+def root_cause(reason: str) -> str:
     """The part of a Java stack trace that explains it: the innermost cause, or else the first lines."""
     lines = [line for line in map(str.strip, reason.splitlines()) if line and not STACK_FRAME.fullmatch(line)]
     causes = [line.removeprefix("Caused by: ") for line in lines if line.startswith("Caused by: ")]

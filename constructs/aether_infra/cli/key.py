@@ -6,8 +6,6 @@ from typing import Any
 import click
 
 from aether_infra.cli.connection_options import connect, url_option
-from aether_infra.cli.options import yes_option
-from aether_infra.cli.restart import confirm_downtime
 from aether_infra.cli.target_options import Target, target_arguments
 from aether_infra.cluster.api_keys import Permission
 from aether_infra.cluster.protocol import ADMIT_SECONDS
@@ -59,8 +57,7 @@ def command(target: Target, role: str) -> None:
 
 @command.command("rotate")
 @target_arguments
-@yes_option
-def rotate(target: Target, *, yes: bool) -> None:
+def rotate(target: Target) -> None:
     """Add new API keys with a rolling restart. The old keys work until `key retire`.
 
     `aether-infra key` prints the new keys only once every node accepts them. If the command is interrupted, run it
@@ -68,7 +65,6 @@ def rotate(target: Target, *, yes: bool) -> None:
     """
     with open_access(target.find()) as access:
         require_generated_keys(access.cluster)
-        confirm_downtime(access, "key rotate", yes=yes)
         rotate_keys(access)
     click.echo(
         "Old and new keys both work, and `aether-infra key` prints the new ones. "
@@ -78,17 +74,14 @@ def rotate(target: Target, *, yes: bool) -> None:
 
 @command.command("retire")
 @target_arguments
-@yes_option
-def retire(target: Target, *, yes: bool) -> None:
+def retire(target: Target) -> None:
     """Revoke the keys that `key rotate` replaced, with two rolling restarts.
 
     The first revokes the old admin and client keys, and switches the workers and the manager to the new operator key.
-    The second revokes the old one. On Aether 1.0.0-rc4 and later, it also revokes the admin key that Aether prints
-    into its log. If the command is interrupted, run it again.
+    The second revokes the old one. If the command is interrupted, run it again.
     """
     with open_access(target.find()) as access:
         require_generated_keys(access.cluster)
-        confirm_downtime(access, "key retire", yes=yes)
         retire_keys(access)
     click.echo("Only the new keys work.")
 

@@ -1,7 +1,4 @@
-"""The two releases of Aether that the nodes can run, and how an image or a version selects one.
-
-`dialects.py` has their management APIs.
-"""
+"""The two releases of Aether that the nodes can run, and how an image or a version selects one."""
 
 import re
 from collections.abc import Mapping
@@ -10,7 +7,7 @@ from typing import Final
 
 from attrs import field, frozen
 
-from aether_infra.cluster.dialects import ALPHA, RC4, Dialect
+from aether_infra.cluster.dialects import ALPHA, Dialect
 from aether_infra.cluster.restart_policy import RestartPolicy
 
 
@@ -23,8 +20,8 @@ class Release:
 
     name: str
     """The version without its patch number: `1.0-alpha` or `1.0-rc4`."""
-    dialect: Dialect = ALPHA
-    """The expected management API. If a node can be probed, `dialects.identify` takes precedence."""
+    dialect: Dialect | None = ALPHA
+    """The management API of 1.0.0-alpha; None if the package `runtime` describes the release."""
     liveness_path: str = "/health/live"
     """Path on the management port that returns 200 while the process is running."""
     readiness_path: str = "/health/ready"
@@ -72,7 +69,7 @@ DEFAULT_RELEASE: Final = Release(
 """Assumed if neither the image tag nor `cluster.version` specifies the version."""
 RC4_RELEASE: Final = Release(
     name="1.0-rc4",
-    dialect=RC4,
+    dialect=None,
     node_port_path="/health/",
     workers=False,
     draining=False,  # a drain terminates the process, and cannot be undone

@@ -1,18 +1,13 @@
-"""The dialects of Aether's management API. No other module tests a version of Aether to choose a request.
+"""What differs between the management APIs of Aether's releases, and the dialect of 1.0.0-alpha.
 
-The dialect 1.0-alpha was recorded from running nodes. The others come from these files in
-https://github.com/pragmaticalabs/pragmatica, below `aether/` (as of 2026-12):
-
-- 1.0-rc1: `ManagementRoute.java` before the `/api/v1` prefix
-- 1.0-rc3 and 1.0-rc4: `docs/reference/management-routes.md` (83b95d34), `docs/reference/management-api.md` (007daa99),
-  `docs/operators/artifact-repository.md` (04e83179)
+That dialect was recorded from running nodes. `runtime/routes.py` has the dialect of 1.0.0-rc4.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from enum import Enum, auto
 from typing import Any, Final
 
-from attrs import asdict, evolve, frozen
+from attrs import asdict, frozen
 
 
 @frozen(kw_only=True)
@@ -20,7 +15,7 @@ class Routes:
     """Paths on the management port, by purpose. `{}` stands for an id. A path is empty if a dialect lacks it."""
 
     status: str
-    """The leader and the connected nodes. From 1.0-rc1 on, the leader responds; without one, the status is 503."""
+    """The leader and the connected nodes."""
     node_status: str
     """One node's own view of the status. Send the request to that node."""
     metrics: str
@@ -43,7 +38,6 @@ class Routes:
     blueprints: str = ""
     blueprint: str = ""
     """GET describes a blueprint, DELETE removes it."""
-    blueprint_status: str = ""
     apply_blueprint: str = ""
     """POST a blueprint as TOML."""
     deploy_blueprint: str = ""
@@ -52,9 +46,6 @@ class Routes:
     schema_status: str = ""
     config: str = ""
     config_overrides: str = ""
-    keys: str = ""
-    """The API keys in the cluster's own store, as opposed to those in its environment."""
-    revoke_key: str = ""
 
     def below(self, prefix: str) -> Routes:
         """The same routes with a prefix."""
@@ -95,12 +86,11 @@ class Bug(Enum):
 
 @frozen(kw_only=True)
 class Dialect:
-    """The routes and rules of the management API in one or more versions of Aether."""
+    """The routes and rules of the management API in one release of Aether."""
 
     name: str
-    """The first version of Aether that has this dialect."""
     probe: str
-    """A path that a node serves itself, with or without a quorum, and that no older dialect has."""
+    """A path that a node serves itself, with or without a quorum, and that the other release lacks."""
     routes: Routes
     active_state: str = "ON_DUTY"
     """Lifecycle state of a node that runs applications."""
@@ -110,18 +100,7 @@ class Dialect:
     """Field of an error response that holds the reason. `detail` belongs to a problem document (RFC 9457)."""
     write_once: bool = False
     """Whether the repository rejects different content for existing coordinates (409) and SNAPSHOT versions (400)."""
-    min_instances: int = 1
-    """Minimum number of instances of a slice."""
-    reuses_ids: bool = False
-    """Whether a core node can rejoin under its id after a restart."""
     bugs: frozenset[Bug] = frozenset()
-    min_envelope: int = 1
-    """The oldest `Envelope-Version` of a slice JAR that a node loads (`docs/contributors/envelope-versioning.md`)."""
-    max_envelope: int | None = None
-    """The newest `Envelope-Version` of a slice JAR that a node loads (`SliceManifest.java`); None if unknown."""
-    failed_statuses: tuple[str, ...] = ()
-    """Values of `overallStatus` with which `blueprint_status` reports a failure and its `cause`, after the cluster has
-    removed the blueprint. If empty, only `events` has the cause."""
 
     def has(self, bug: Bug) -> bool:
         """Whether the versions with this dialect have a bug."""
@@ -152,7 +131,6 @@ _ALPHA_ROUTES: Final = Routes(
     events="/events",
     blueprints="/blueprints",
     blueprint="/blueprint/{}",
-    blueprint_status="/blueprint/{}/status",
     apply_blueprint="/blueprint",
     deploy_blueprint="/blueprint/deploy",
     scale="/scale",
@@ -160,56 +138,10 @@ _ALPHA_ROUTES: Final = Routes(
     config="/config",
     config_overrides="/config/overrides",
 )
-_RC1_ROUTES: Final = evolve(
-    _ALPHA_ROUTES,
-    status="/nodes/status",
-    node_status="/nodes/status/{}",
-    node_routes="/nodes/routes/{}",
-    routes="/routes",
-    lifecycle="/nodes/lifecycle/{}",
-    drain="/nodes/drain/{}",
-    activate="",  # a drain terminates the process
-    loaded_slices="",
-    blueprint="/blueprints/{}",
-    blueprint_status="/blueprints/status/{}",
-    apply_blueprint="/blueprints",
-    deploy_blueprint="/blueprints/deploy",
-)
 
 ALPHA: Final = Dialect(
     name="1.0-alpha",
     probe="/api/node/routes",
     routes=_ALPHA_ROUTES.below("/api"),
-    reuses_ids=True,
     bugs=frozenset(Bug),
-    max_envelope=7,
 )
-RC1: Final = Dialect(
-    name="1.0-rc1",
-    probe="/api/whoami",
-    routes=_RC1_ROUTES.below("/api"),
-    active_state="READY",
-    drained_states=("DRAINING",),
-    error_field="detail",
-    min_envelope=1000,
-)
-RC3: Final = evolve(RC1, name="1.0-rc3", probe="/api/v1/whoami", routes=_RC1_ROUTES.below("/api/v1"))
-RC4: Final = evolve(
-    RC3,
-    name="1.0-rc4",
-    probe="/api/v1/warnings",
-    routes=evolve(RC3.routes, keys="/api/v1/cluster/keys", revoke_key="/api/v1/cluster/keys/revoke/{}"),
-    write_once=True,
-    min_instances=3,
-    failed_statuses=("FAILED", "ROLLED_BACK"),
-)
-DIALECTS: Final = (RC4, RC3, RC1, ALPHA)
-"""Every dialect, in the order of probing: a node also serves the probes of some older dialects."""
-
-
-def identify(serves: Callable[[str], bool]) -> Dialect | None:
-    """Probe the dialect of a node; None if it is unknown. Its image tag proves nothing, because tags move.
-
-    `serves` sends a GET request for a path to the node, and returns whether the status is 200.
-    """
-    return next((dialect for dialect in DIALECTS if serves(dialect.probe)), None)

@@ -32,7 +32,11 @@ def parse_utilizations(overrides: Mapping[str, object]) -> dict[str, float]:
 
 
 def describe_saturation(
-    utilizations: Collection[float], core_nodes: int, *, has_workers: bool = False, dialect: Dialect = ALPHA
+    utilizations: Collection[float],
+    core_nodes: int,
+    *,
+    has_workers: bool = False,
+    dialect: Dialect | None = ALPHA,
 ) -> str:
     """Say that the core nodes are saturated, and what to do; empty if they are not.
 
@@ -49,7 +53,7 @@ def describe_saturation(
     return f"The core nodes are saturated: they use {percent}% of their CPU. To add capacity, {advice}."
 
 
-def advise_scaling(core_nodes: int, dialect: Dialect, *, has_workers: bool = False) -> str:
+def advise_scaling(core_nodes: int, dialect: Dialect | None, *, has_workers: bool = False) -> str:
     """The configuration change that adds capacity, as the end of a sentence.
 
     More core nodes slow down consensus, so they are advised only for a version of Aether without workers.

@@ -13,18 +13,21 @@ import httpx
 from attrs import evolve, field, frozen
 
 from aether_infra.cluster.aether_versions import Release
-from aether_infra.cluster.dialects import DIALECTS, Dialect
+from aether_infra.cluster.dialects import ALPHA, Dialect
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.saturation import parse_utilizations
 from aether_infra.cluster.worker_report import WorkerReport
 from aether_infra.errors import AetherInfraError
 from aether_infra.manager.cloud_interface import Node
 from aether_infra.manager.health_port import SupervisorState
+from aether_infra.runtime import routes
+from aether_infra.runtime.responses import NodeStatus, slot_of
 
 REQUEST_SECONDS: Final = 5.0
 """Deadline for a complete response."""
 MAX_RESPONSE_BYTES: Final = 1024 * 1024
 MAX_CONNECTIONS: Final = 50
+DIALECTS: Final = (routes.DIALECT, ALPHA)
 ACTIVE_STATES: Final = frozenset(dialect.active_state for dialect in DIALECTS)
 DRAINED_STATES: Final = frozenset(state for dialect in DIALECTS for state in dialect.drained_states)
 
@@ -35,7 +38,7 @@ class AetherError(AetherInfraError):
 
 @frozen(kw_only=True)
 class Health:
-    """What the nodes reported at one point in time, keyed by their stable names (see `Release.slot_of`)."""
+    """What the nodes reported at one point in time, keyed by the names of their slots."""
 
     ready: frozenset[str] = frozenset()
     """Core nodes that report readiness and that a quorum is connected to. Readiness alone is not enough, because a
@@ -135,7 +138,7 @@ class AetherClient:
     Image tags move, so the API dialect comes from probing each core node and not from the configured version.
 
     Args:
-        release: the configured version of Aether, which determines the health check paths and the form of node ids.
+        release: the configured version of Aether, which determines the health check paths.
         quorum: how many core nodes, including itself, must be connected to a core node for it to count as ready.
         port: the nodes' management port.
         api_key: a key with the OPERATOR role; empty if the nodes require none.
@@ -287,26 +290,34 @@ class AetherClient:
         if dialect is None:
             return HTTPStatus.NOT_FOUND, None
         process_id = self._process_ids.get(node.node_id, node.node_id)
-        status, document = await self._get(node, dialect.routes.node_status.format(process_id))
+        status, document = await self._get(
+            node, dialect.routes.node_status.format(process_id), keeps_ids=True
+        )
         if document is None:  # The node may have restarted with a different version of Aether.
             self._dialects.pop(node.id, None)
         else:
             self._dialects[node.id] = dialect
         try:
-            return status, Membership.parse(document)
-        except ValueError:
+            return status, Membership.parse(document) if dialect is ALPHA else NodeStatus.parse(
+                document
+            ).members
+        except AttributeError, LookupError, OverflowError, TypeError, ValueError:
             return status, None
 
-    async def _get(self, node: Node, path: str) -> tuple[int, Any]:
+    async def _get(self, node: Node, path: str, *, keeps_ids: bool = False) -> tuple[int, Any]:
         """Send a GET request. The status is 0 if there is no response; the document is None after any error."""
         try:
-            status, document = await self._request(node, "GET", path)
+            status, document = await self._request(node, "GET", path, keeps_ids=keeps_ids)
         except AetherError:
             return 0, None
         return status, document if status == HTTPStatus.OK else None
 
-    async def _request(self, node: Node, method: str, path: str) -> tuple[int, Any]:
+    async def _request(
+        self, node: Node, method: str, path: str, *, keeps_ids: bool = False
+    ) -> tuple[int, Any]:
         """Send a request. Returns the status, and the body if it is a JSON object or array.
+
+        Unless `keeps_ids` is set, the body names slots instead of processes.
 
         Raises:
             AetherError: the request failed or timed out, or the response is too large.
@@ -323,14 +334,15 @@ class AetherClient:
             reason = str(error) or type(error).__name__
             raise AetherError(f"{node.node_id} did not respond to {path}: {reason}") from error
         try:
-            document = json.loads(body, object_hook=partial(self._use_stable_names, node))
+            document = json.loads(
+                body, object_hook=None if keeps_ids else partial(self._use_stable_names, node)
+            )
         except ValueError, RecursionError:
             document = None
         return response.status_code, document if isinstance(document, dict | list) else None
 
     def _use_stable_names(self, source: Node, item: dict[str, Any]) -> dict[str, Any]:
         """Replace the process ids in a JSON object with stable names, and remember the source's process id."""
-        slot_of = self._release.slot_of
         match item:
             case {"status": "UP", "nodeId": str(node_id)} if slot_of(node_id) == source.node_id:
                 self._process_ids[source.node_id] = node_id

@@ -23,7 +23,8 @@ def admit_nodes(api: ManagementApi) -> None:
     """Write the request, and wait until every connected core node with the repairs has opened its cluster port."""
     if api.dialect is not ALPHA:
         raise CommandError(
-            f"Aether {api.dialect.name} has no repairs, so this command cannot open its cluster port"
+            f"Aether {api.dialect.name} admits no node without the cluster's secret. After a change of "
+            "AETHER_CLUSTER_SECRET, stop all core nodes and then start them: see `aether-infra docs recover`"
         )
     write_key(api, Key.ADMIT, str(int(time.time()) + ADMIT_SECONDS))
     try:

@@ -29,6 +29,7 @@ from aether_infra.remote.management_api import (
     key_from_environment,
 )
 from aether_infra.remote.safe_addresses import keeps_keys_private
+from aether_infra.runtime.responses import slot_of
 
 READ_ROLES: Final = (Permission.OPERATOR, Permission.ADMIN)
 """The roles that a read-only command tries. A viewer cannot read the record or the nodes' reports."""
@@ -61,7 +62,7 @@ def find_node(access: ClusterAccess, name: str) -> PlatformNode:
     """Find a node by its name, or by the ID that it reports."""
     nodes = access.nodes.find("core", "worker", "manager")
     for node in nodes:
-        if access.cluster.release.slot_of(name) == node.name or name == node.role == "manager":
+        if slot_of(name) == node.name or name == node.role == "manager":
             return node
     if access.cluster.has_workers and any(node.address for node in nodes):
         with suppress(AccessError, ApiError), open_api(access, find_key(access, READ_ROLES)) as api:

@@ -13,6 +13,7 @@ from aether_infra.applications import observed, responses
 from aether_infra.applications.core_reports import NO_REPORTS, CoreReports
 from aether_infra.applications.desired import SharedState
 from aether_infra.applications.forwarding_workers import PROBLEM, UPGRADE_STEP, list_forwarding_workers
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.saturation import describe_saturation
 from aether_infra.errors import Remedy
@@ -47,10 +48,10 @@ from aether_infra.remote.inventory import NodeRestart
 from aether_infra.remote.management_api import ApiError, ManagementApi
 from aether_infra.remote.member_list import read_membership
 
-REJOIN_REMEDY: Final = "To bring back the core nodes, with a few minutes of downtime"
 WRITE_REMEDY: Final = "If writes still fail in ten minutes, restart the nodes"
 """Until then, the supervisors may repair the cluster, with less risk: see `repair-writes.sh`."""
 LEADER_REMEDY: Final = "If there is still no leader in ten minutes, restart the nodes"
+STALL_REMEDY: Final = "If that lasts, the supervisors restart all core nodes by themselves. To follow them"
 SPACE_REMEDY: Final = "To free the space, restart the nodes"
 
 
@@ -99,13 +100,11 @@ def _check_views(
     api: ManagementApi, access: ClusterAccess | None, views: Sequence[Membership], *, allow_overload: bool
 ) -> ClusterHealth:
     nodes = views[0]
-    health = ClusterHealth(list(_node_problems(api, nodes)), "", _list_nodes(nodes))
+    health = ClusterHealth(list(_node_problems(nodes)), "", _list_nodes(nodes))
     if _is_split(views):
         health = _add_problems(health, [_describe_leaders(views)], [_reunite(views, access)])
     else:
         health = _add_problems(health, _find_nodes_without_state(views))
-        if _has_lost_core_nodes(api, nodes):
-            health = _add_problems(health, [], [_restart_all(access, REJOIN_REMEDY)])
     health = _check_state(api, access, views, health, allow_overload=allow_overload)
     if access:
         health = _set_status(health, access.tunnels.unreachable, NO_RESPONSE)
@@ -141,7 +140,7 @@ def _check_state(
     has_one_leader = bool(nodes.leader) and not _is_split(views)
     write_problems = list(find_write_problems(api, nodes)) if has_one_leader else []
     if write_problems:
-        remedies = [] if health.remedies else [_restart_all(access, WRITE_REMEDY)]
+        remedies = [] if health.remedies else [_end_stall(api, access, WRITE_REMEDY)]
         health = _add_problems(health, write_problems, remedies)
     can_write = has_one_leader and not write_problems
 
@@ -158,13 +157,13 @@ def _check_state(
     health = _set_status(health, reports.starting, STARTING)
     is_leaderless = not any(view.leader for view in views) and nodes.connected_core == list(nodes.core)
     if is_leaderless and not health.remedies:
-        health = _add_problems(health, [], [_restart_all(access, LEADER_REMEDY)])
+        health = _add_problems(health, [], [_end_stall(api, access, LEADER_REMEDY)])
     findings = _explain_reports(reports, access, can_write=can_write)
     findings += find_missing_repairs(api, reports.state, nodes, reports.starting)
     if forwarding := list_forwarding_workers(nodes):
         findings.append(Finding(Cause(PROBLEM, UPGRADE_STEP, Severity.WARNING), forwarding))
     health = _add_findings(health, findings, access, allow_overload=allow_overload)
-    if api.dialect.reuses_ids:
+    if api.dialect is ALPHA:
         health = _check_first_node(views, health)
     health = _check_saturation(api, reports.state, access, nodes, health) if has_one_leader else health
     return check_workers(
@@ -266,6 +265,13 @@ def _copy_state_again(failures: Sequence[Finding], access: ClusterAccess | None)
     return [Remedy("To copy the state from the other nodes", [_command(access, f"restart {first.nodes[0]}")])]
 
 
+def _end_stall(api: ManagementApi, access: ClusterAccess | None, purpose: str) -> Remedy:
+    """A node rejoins through a write, so a rolling restart cannot end a stall. Only on alpha does it need none."""
+    if api.dialect is ALPHA:
+        return _restart_all(access, purpose)
+    return Remedy(STALL_REMEDY, [_command(access, "logs --level warn")])
+
+
 def _restart_all(access: ClusterAccess | None, purpose: str) -> Remedy:
     return Remedy(purpose, [_command(access, "restart --all")])
 
@@ -292,19 +298,12 @@ def _reunite(views: Sequence[Membership], access: ClusterAccess | None) -> Remed
     return Remedy(purpose, [_command(access, f"restart {name} --force") for name in minority])
 
 
-def _has_lost_core_nodes(api: ManagementApi, nodes: Membership) -> bool:
-    """Whether core nodes have stopped in a version of Aether that does not let them rejoin."""
-    return len(nodes.connected_core) < nodes.size and not api.dialect.reuses_ids
-
-
-def _node_problems(api: ManagementApi, nodes: Membership) -> Iterator[str]:
+def _node_problems(nodes: Membership) -> Iterator[str]:
     missing = [node for node in nodes.core if node not in nodes.connected]
     yield from (f"{node} is not connected to {nodes.observer}" for node in missing)
     present = len(nodes.core) - len(missing)
     if present < nodes.quorum:
         yield f"there is no quorum: {present} of {nodes.size} core nodes connected"
-    elif _has_lost_core_nodes(api, nodes):
-        yield f"degraded: {present} of {nodes.size} core nodes run"
     if not nodes.leader:
         yield f"{nodes.observer} has no leader"
 

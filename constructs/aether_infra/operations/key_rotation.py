@@ -1,7 +1,6 @@
 """Rotates the generated API keys of a cluster, so that the keys in use work on every node at every moment."""
 
 import hashlib
-from typing import Final
 
 from aether_infra.cluster.api_keys import (
     API_KEY,
@@ -23,14 +22,7 @@ from aether_infra.operations.restart_lock import OperationLock, hold_lock
 from aether_infra.operations.rolling_restart import RollingRestart
 from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.deployment import DeployedCluster
-from aether_infra.remote.executables import AccessError
-from aether_infra.remote.management_api import ApiError, ManagementApi
-from aether_infra.remote.polling import wait_until
-
-BOOTSTRAP_KEY: Final = "bootstrap-admin"
-"""Id of the admin key that Aether creates and prints into its log (`BootstrapAdminKeyLeg.java`, 5be3909b)."""
-BOOTSTRAP_SECONDS = 60
-"""How long a new leader may take to create that key."""
+from aether_infra.remote.management_api import ApiError
 
 
 def require_generated_keys(cluster: DeployedCluster) -> None:
@@ -69,7 +61,7 @@ def rotate_keys(access: ClusterAccess) -> None:
 
 
 def retire_keys(access: ClusterAccess) -> None:
-    """Revoke the keys that `rotate_keys` replaced, and Aether's bootstrap key."""
+    """Revoke the keys that `rotate_keys` replaced."""
     with hold_lock(access) as lock:
         keys = KeyList.parse(access.keys.read(API_KEYS))
         if keys.key(OPERATOR_NAME + NEXT):
@@ -79,40 +71,13 @@ def retire_keys(access: ClusterAccess) -> None:
         if keys.key(SERVICE_NAME + PREVIOUS):
             keys = keys.without(OPERATOR_NAME + PREVIOUS, CLIENT_NAME + PREVIOUS)
             _store(rollout, keys)
-            # Only during a rolling restart do two nodes run with different keys.
-            if access.cluster.release.restart_policy.is_rolling:
-                rollout.restart_all(_step(keys))
+            rollout.restart_all(_step(keys))
             keys = keys.without(SERVICE_NAME + PREVIOUS)
             _store(rollout, keys)
         elif lock.progress.step != _step(keys):
             report("The secret store has no old keys. Restarting, in case a node still accepts one")
         rollout.restart_all(_step(keys))
-        with open_api(access, keys.key(OPERATOR_NAME)) as api:
-            revoke_bootstrap_key(api)
         rollout.finish()
-
-
-def revoke_bootstrap_key(api: ManagementApi) -> None:
-    """Revoke Aether's own admin key. This must follow a full restart, after which Aether creates the same key again."""
-    if not api.routes.keys:
-        return
-
-    def problem() -> str:
-        with api.expecting("list of keys"):
-            statuses = {each["keyId"]: each["status"] for each in api.fetch(api.routes.keys)}
-        if statuses.get(BOOTSTRAP_KEY) == "ACTIVE":
-            request = {"immediate": True, "gracePeriodMs": 0, "operatorHint": "aether-infra key retire"}
-            api.write("POST", api.routes.revoke_key.format(BOOTSTRAP_KEY), request)
-            report(f"Revoked the key {BOOTSTRAP_KEY}, which Aether prints into its log")
-        # With another admin key in its store, Aether creates none.
-        return "" if statuses else f"Aether has not created the key {BOOTSTRAP_KEY} yet"
-
-    try:
-        wait_until(problem, BOOTSTRAP_SECONDS)
-    except AccessError as error:
-        raise CommandError(
-            f"{error}, so it was not revoked. Repeat this command once the cluster has a leader"
-        ) from None
 
 
 def _prepare_restart(access: ClusterAccess, lock: OperationLock, keys: KeyList) -> RollingRestart:

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from attrs import define, field, frozen
 
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.protocol import KEY_PREFIX
 from aether_infra.errors import AetherInfraError
 from aether_infra.messages.progress import report
@@ -18,6 +19,7 @@ from aether_infra.remote.access import ClusterAccess
 from aether_infra.remote.cli_output import parse
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.node_logs import LogEntry
+from aether_infra.runtime.responses import Event, parse_events
 
 type Source = Callable[[datetime], Iterable[LogEntry]]
 
@@ -153,13 +155,13 @@ class _Event:
             time = datetime.fromisoformat(self.timestamp).astimezone(UTC)
         else:
             time = datetime.fromtimestamp(self.timestamp, UTC)
-        words = [
-            self.severity,
-            self.type,
-            self.summary,
-            *(f"{name}={value}" for name, value in self.details.items()),
-        ]
-        return LogEntry(time, "event", " ".join(filter(None, words)))
+        return _describe(Event(time, self.severity, self.type, self.summary, self.details))
+
+
+def _describe(event: Event) -> LogEntry:
+    details = (f"{name}={value}" for name, value in event.details.items())
+    words = [event.severity, event.type, event.summary, *details]
+    return LogEntry(event.time, "event", " ".join(filter(None, words)))
 
 
 class EventSource:
@@ -175,8 +177,11 @@ class EventSource:
         api = self._api or self._connect()
         self._api = None  # It is kept only if it still works.
         with api.expecting("list of events"):
-            for event in parse(list[_Event], api.fetch(api.routes.events), api.url):
-                yield event.describe()
+            events = api.fetch(api.routes.events)
+            if api.dialect is ALPHA:
+                yield from (event.describe() for event in parse(list[_Event], events, api.url))
+            else:
+                yield from map(_describe, parse_events(events))
         self._api = api
 
     def _connect(self) -> ManagementApi:

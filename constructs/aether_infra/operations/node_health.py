@@ -10,6 +10,7 @@ from typing import Final
 from attrs import define, evolve, field, frozen
 
 from aether_infra.applications.desired import SharedState
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.evidence import ELECTION_SECONDS, judge_nodes
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.quorum import DOWN, UNKNOWN, UP, blocking_nodes
@@ -21,7 +22,7 @@ from aether_infra.remote.executables import AccessError
 from aether_infra.remote.inventory import MISSING, PlatformNode, add_missing_core_nodes
 from aether_infra.remote.local_ports import LOOPBACK
 from aether_infra.remote.management_api import ApiError, ManagementApi
-from aether_infra.remote.member_list import read_membership
+from aether_infra.remote.member_list import read_membership, read_statuses
 
 FIRST_NODE_AWAY: Final = (
     "Only the first core node can end a loss of the quorum, so restart no other until it is back"
@@ -41,10 +42,8 @@ class Observation:
 
     def judge(self, *, has_lasted: bool = False) -> dict[str, str]:
         """Return the state of each core node for `blocking_nodes`."""
-        views = [self._use_platform_names(view) for view in self.views]
+        views = self.views
         responding = {view.observer for view in views}
-        if not self.cluster.release.restart_policy.is_rolling:  # Their leader responds for every node.
-            responding = {node.name for node in self.nodes}
         states = judge_nodes((node.name for node in self.nodes), views, responding, has_lasted=has_lasted)
         for node in self.nodes:
             if not node.ready and states[node.name] != DOWN:
@@ -52,16 +51,6 @@ class Observation:
                 is_listed = any(node.name in view.connected for view in views if view.has_leader)
                 states[node.name] = DOWN if is_stopped and not is_listed else UNKNOWN
         return states
-
-    def _use_platform_names(self, view: Membership) -> Membership:
-        slot_of = self.cluster.release.slot_of
-        return evolve(
-            view,
-            observer=slot_of(view.observer),
-            leader=slot_of(view.leader),
-            core=[*map(slot_of, view.core)],
-            connected={*map(slot_of, view.connected)},
-        )
 
 
 @define
@@ -86,9 +75,9 @@ class Verdicts:
 
 def read_views(api: ManagementApi, access: ClusterAccess | None) -> list[Membership]:
     """Read the view of the node behind `api`, followed by those of the other core nodes that respond."""
+    if api.dialect is not ALPHA:
+        return [status.members for status in read_statuses(api, VIEW_SECONDS)]
     first = read_membership(api)
-    if api.routes.node_status != api.routes.status:  # The leader responds for every node.
-        return [first]
     if access and not access.management_url:
         nodes = [node for node in access.nodes.find("core") if node.name != first.observer]
         with ThreadPoolExecutor(8) as pool:
@@ -163,7 +152,7 @@ class MembershipProbe:
         # This only follows the progress of a restart. `quorum_problem` decides about the next one.
         states = self._observe([membership]).judge(has_lasted=membership.has_leader)
         if membership.has_leader:
-            return CoreStatus(states, self.access.cluster.release.slot_of(membership.leader))
+            return CoreStatus(states, membership.leader)
         return CoreStatus(states, problem=_describe_outage(membership))
 
     def _observe(self, views: Sequence[Membership]) -> Observation:
@@ -185,7 +174,7 @@ class MembershipProbe:
             return _describe_outage(views[0])
         first = min(states)
         connected = {name for view in views if view.has_quorum for name in view.connected}
-        if without.name in connected and first not in connected:
+        if api.dialect is ALPHA and without.name in connected and first not in connected:
             return f"{first} is down. {FIRST_NODE_AWAY}"
         return describe_blockers(blocking_nodes(without.name, states), states)
 

@@ -7,6 +7,7 @@ from typing import Final
 
 from attrs import evolve
 
+from aether_infra.cluster.dialects import ALPHA
 from aether_infra.errors import AetherInfraError, Remedy
 from aether_infra.operations.capacity import find_capacity_problems
 from aether_infra.operations.causes import group_by_cause
@@ -84,9 +85,7 @@ def _connect(access: ClusterAccess, stack: ExitStack) -> ManagementApi:
 
 
 def _explain_missing_core_nodes(access: ClusterAccess, health: ClusterHealth) -> ClusterHealth:
-    connected = {
-        access.cluster.release.slot_of(row.name) for row in health.nodes if row.status != NOT_CONNECTED
-    }
+    connected = {row.name for row in health.nodes if row.status != NOT_CONNECTED}
     try:
         listed = access.nodes.inspect("core")
     except AccessError:
@@ -137,7 +136,7 @@ def _diagnose(access: ClusterAccess, error: AetherInfraError, *, is_down: bool) 
     if is_down or not all(node.ready for node in nodes if node.role == "core"):
         lines += map(str, group_by_cause(read_logged_problems(access)))
         first = min((node for node in nodes if node.role == "core"), default=None)
-        if first and not first.ready and access.cluster.release.restart_policy.is_rolling:
+        if first and not first.ready and access.cluster.release.dialect is ALPHA:
             lines.append(f"{first.name} is away. {FIRST_NODE_AWAY}")
         if access.cluster.has_workers and any(node.ready for node in nodes if node.role == "worker"):
             lines.append(KEEP_WORKERS)

@@ -45,10 +45,7 @@ class RollingRestart:
             report("Resuming an interrupted restart. Nodes that it restarted are skipped if they are healthy")
         else:
             self.lock.record(Progress(step))
-        if self.access.cluster.release.restart_policy.is_rolling:
-            self._restart_core_one_at_a_time()
-        else:
-            self._restart_core_together()
+        self._restart_core_one_at_a_time()
         self._restart_all_managers()
         self._restart_all_workers()
 
@@ -90,17 +87,6 @@ class RollingRestart:
 
     def _record_worker(self, name: str) -> None:
         self.lock.record(evolve(self.lock.progress, last_worker=name))
-
-    def _restart_core_together(self) -> None:
-        if self.probe and self._is_done("core") and not self.probe.missing_core_problem():
-            return
-        core = self.access.nodes.find("core")
-        self.lock.renew()
-        report(f"Restarting {', '.join(node.name for node in core)} at once")
-        self.access.restarter.restart_together(core)
-        self._record_done("core")
-        if self.probe:
-            wait_until(self.probe.missing_core_problem, JOIN_SECONDS)
 
     def _restart_core_one_at_a_time(self) -> None:
         nodes = self.access.nodes.find("core")

@@ -7,7 +7,7 @@ from aether_infra.applications.desired import Record
 from aether_infra.applications.observed import Application
 from aether_infra.cluster.membership import Membership
 from aether_infra.cluster.protocol import strip_builds
-from aether_infra.remote.management_api import ManagementApi
+from aether_infra.remote.management_api import ApiError, ManagementApi
 
 
 def find_slice_failures(
@@ -24,8 +24,12 @@ def find_slice_failures(
     }
     if not active:
         return
-    failures = {(each.artifact, each.node): each.cause for each in responses.read_failures(api)}
-    activated = responses.read_activations(api) if failures else {}
+    try:
+        failures = {(each.artifact, each.node): each.cause for each in responses.read_failures(api)}
+        activated = responses.read_activations(api) if failures else {}
+    except ApiError as error:  # Aether 1.0.0-rc4 cannot read its events while their stream changes its owner.
+        yield f"the check is incomplete: {error.message}"
+        return
     for (artifact, node), cause in sorted(failures.items()):
         # A node that is away may have recovered from its failure long ago.
         has_recovered = node not in nodes.connected and activated.get((artifact, node))

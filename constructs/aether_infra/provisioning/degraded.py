@@ -87,8 +87,7 @@ def _observe(access: ClusterAccess, existing: Collection[str]) -> Observation:
     views = []
     with _warning_on_failure(), open_api(access, find_key(access, READ_ROLES)) as api:
         views = read_views(api, access)
-    listed = (name for view in views for name in view.core if api.routes.topology)
-    expected = {*existing, *map(access.cluster.release.slot_of, listed)}
+    expected = {*existing, *(name for view in views for name in view.core)}
     if any(view.has_leader for view in views):
         nodes = [PlatformNode("core", name, "") for name in sorted(expected)]
     else:

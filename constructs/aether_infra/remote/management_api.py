@@ -21,9 +21,11 @@ from urllib.parse import urlsplit
 from attrs import evolve, field, frozen
 
 from aether_infra.cluster.api_keys import API_KEY, parse_api_key
-from aether_infra.cluster.dialects import ALPHA, Dialect, Routes, identify
+from aether_infra.cluster.dialects import ALPHA, Dialect, Routes
 from aether_infra.errors import AetherInfraError
 from aether_infra.remote.local_ports import has_lost_tunnel
+from aether_infra.runtime import routes as runtime_routes
+from aether_infra.runtime.responses import is_identity
 
 JAR_SECONDS: Final = 600
 """The timeout for a JAR, which may go through a slow tunnel."""
@@ -92,17 +94,14 @@ class ManagementApi:
             ApiError: nothing responds, it is not an Aether node, it is a worker, or it rejects the key.
         """
         api = cls(url.rstrip("/"), key).within(timeout_seconds)
-        if dialect := identify(lambda path: api.find(path) is not None):
-            try:
-                match api.find(dialect.routes.status):
-                    case {"cluster": {"leaderId": _}} as status:
-                        if dialect is ALPHA:
-                            _reject_worker(api, status)
-                        return evolve(api, dialect=dialect, deadline=inf)
-            except ApiError as error:
-                if error.status == HTTPStatus.SERVICE_UNAVAILABLE:
-                    raise ApiError(f"the cluster has no leader: {error}", error.status) from None
-                raise
+        # An image's tag proves nothing, because tags move. Both probes also work without a quorum.
+        if is_identity(api.find(runtime_routes.DIALECT.probe)):
+            return evolve(api, dialect=runtime_routes.DIALECT, deadline=inf)
+        if api.find(ALPHA.probe) is not None:
+            match api.find(ALPHA.routes.status):
+                case {"cluster": {"leaderId": _}} as status:
+                    _reject_worker(api, status)
+                    return evolve(api, deadline=inf)
         raise ApiError(f"{url} is not the management API of an Aether node")
 
     @property

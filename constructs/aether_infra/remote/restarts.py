@@ -1,4 +1,4 @@
-"""Restarts nodes through their platform. `operations.rollout` decides when that is safe."""
+"""Restarts nodes through their platform. `operations/rolling_restart.py` decides when that is safe."""
 
 import shlex
 from abc import ABC, abstractmethod
@@ -36,10 +36,6 @@ class Restarter(ABC):
         """Restart a node even if the platform's own protection of the quorum objects."""
         self.restart(node)
 
-    @abstractmethod
-    def restart_together(self, nodes: Sequence[PlatformNode]) -> None:
-        """Restart several core nodes at once, and return when none of the old processes is left."""
-
 
 @frozen
 class SystemdRestarter(Restarter):
@@ -57,13 +53,6 @@ class SystemdRestarter(Restarter):
         """Restart the service, which reloads its secrets. A worker that is not running loads them when it boots."""
         if node.ready or node.role != "worker":
             self._run_gated(node, f"systemctl restart {SERVICE}")
-
-    def restart_together(self, nodes: Sequence[PlatformNode]) -> None:
-        """Queue a restart on every VM, then wait for each."""
-        for node in nodes:
-            self._run_checked(node, f"systemctl restart --no-block {SERVICE}")
-        for node in nodes:
-            self._run_gated(node, f"systemctl start {SERVICE}")  # blocks until the queued restart is done
 
     def _run_gated(self, node: PlatformNode, command: str) -> None:
         probe = "true" if node.role == "manager" else shlex.join(AetherCluster(name="any").joined_command)

@@ -11,10 +11,11 @@ from hypothesis import strategies as st
 from aether_infra.applications.bug_checks import slice_checks
 from aether_infra.applications.bug_checks.class_files import find_serialized_types, list_serialized_types
 from aether_infra.applications.bug_checks.codec_tags import compute_tag, find_collisions, read_node_types
+from aether_infra.applications.bug_checks.slice_checks import check_slice
 from aether_infra.applications.jars import read_slice
-from aether_infra.applications.packaging.version_limits import check_slice
 from aether_infra.cli.bundled import DEMO
-from aether_infra.cluster.dialects import ALPHA, DIALECTS
+from aether_infra.cluster.dialects import ALPHA
+from aether_infra.runtime.routes import DIALECT
 
 JAR = DEMO / "demo-hello-1.0.0.jar"
 SLICE = read_slice(JAR.read_bytes(), "com.example:demo-hello:1.0.0")
@@ -44,7 +45,7 @@ def test_every_collision_is_reported_and_only_for_the_affected_release(monkeypat
     assert "rename Response12" in with_node
     assert f"{names[2]} has the same codec tag as {names[1]}" in with_own
     assert "or the method" in with_own
-    assert [each for each in DIALECTS if list(check_slice(each, {}, jar))] == [ALPHA]
+    assert not list(check_slice(DIALECT, {}, jar))
 
 
 def assemble_class(method: str, name: str, longs: int, class_index: int) -> bytes:

@@ -188,7 +188,7 @@ REQUESTS = [
     ("GET", "/api/metrics"),
     ("GET", "/api/nodes/lifecycle"),
     ("GET", "/api/node/routes"),
-    ("GET", "/api/v1/warnings"),
+    ("GET", "/api/v1/whoami"),
     ("GET", "/api/nothing"),
     ("POST", "/api/node/drain/nobody"),
     ("POST", "/api/node/activate/node-3"),

@@ -10,7 +10,6 @@ from aether_infra.applications.migration_scripts import ScriptKind, list_scripts
 from aether_infra.applications.packaging import package
 from aether_infra.applications.packaging.uploads import UploadRules
 from aether_infra.applications.transaction import Transaction
-from aether_infra.cluster.dialects import Bug
 from aether_infra.errors import CommandError
 from aether_infra.messages.progress import report
 from aether_infra.remote.deployment import DeployedCluster
@@ -45,9 +44,8 @@ class Restore:
             self._check_unchanged(api, running, version)
             return
         previous = None if running else self.backup.record.previous.get(name)
-        blueprint = self._read_blueprint(version)
-        if api.dialect.has(Bug.DROPS_ROUTES):  # The JAR's instance counts are the size of the former cluster.
-            blueprint = blueprint.with_slices(version.instances)
+        # The JAR's instance counts are the size of the former cluster.
+        blueprint = self._read_blueprint(version).with_slices(version.instances)
         slices = self.backup.slices_of(version)
         bug_checks.warn_before_restore(api, transaction.record, blueprint, slices, cluster)
         self._upload_libraries(api, version)

@@ -1,18 +1,24 @@
 """Find the slices that cannot load, or that would stop all writes. `--allow-defects` does not override these checks."""
 
 from collections.abc import Iterator, Mapping
+from typing import Final
 
 from aether_infra.applications.bug_checks.class_files import find_serialized_types
 from aether_infra.applications.bug_checks.codec_tags import find_collisions
 from aether_infra.applications.bug_checks.resources import check_tables
 from aether_infra.applications.jars import Slice
-from aether_infra.cluster.dialects import Bug, Dialect
+from aether_infra.cluster.dialects import ALPHA, Bug, Dialect
 from aether_infra.errors import Problem
 from aether_infra.messages.progress import report
+from aether_infra.runtime.builds import check_envelope
+
+MAX_ENVELOPE: Final = 7
+"""The newest `Envelope-Version` that Aether 1.0.0-alpha loads (SliceManifest.java). It also loads a JAR without one."""
 
 
 def check_slice(dialect: Dialect, settings: Mapping[str, str], jar: Slice) -> Iterator[Problem]:
     """Yield the problems with running a slice on nodes that have these settings."""
+    yield from _check_envelope(jar) if dialect is ALPHA else check_envelope(jar.name, jar.envelope)
     yield from _check_type_names(dialect, jar)
     yield from _check_called_slices(jar)
     yield from _check_schedules(dialect, settings, jar)
@@ -30,6 +36,18 @@ def check_unseen_slice(dialect: Dialect, settings: Mapping[str, str], artifact: 
             yield Problem(
                 artifact, message, f"add its JAR to the command, or remove [{table}] from aether.toml"
             )
+
+
+def _check_envelope(jar: Slice) -> Iterator[Problem]:
+    if jar.envelope is None:
+        return
+    reason = f"for Aether {ALPHA.name}: it has envelope version {jar.envelope}"
+    if jar.envelope > MAX_ENVELOPE:
+        hint = f"the nodes load up to {MAX_ENVELOPE}; build it with Aether 0.25.0"
+        yield Problem(jar.name, f"is too new {reason}", hint)
+    elif jar.envelope < 1:
+        hint = "the nodes load 1 and later; build it with their version of Aether"
+        yield Problem(jar.name, f"is too old {reason}", hint)
 
 
 def _check_type_names(dialect: Dialect, jar: Slice) -> Iterator[Problem]:

@@ -22,17 +22,17 @@ from aether_infra.applications.jars import (
     read_blueprint,
     read_slice,
 )
-from aether_infra.applications.packaging import version_limits
 from aether_infra.applications.packaging.resolver import Resolver
 from aether_infra.applications.packaging.stages import find_stages
 from aether_infra.applications.renaming import original_blueprint, original_jar
 from aether_infra.applications.repository import checksum, download
 from aether_infra.applications.responses import Route
-from aether_infra.cluster.dialects import Bug, Dialect
+from aether_infra.cluster.dialects import ALPHA, Bug, Dialect
 from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import CommandError, ConfigError, Problem
 from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ManagementApi
+from aether_infra.runtime.builds import check_coordinates
 
 EMPTY_JAR: Final = b"PK\x05\x06" + bytes(18)
 LOAD_SECONDS_PER_MIB: Final = 1
@@ -88,7 +88,9 @@ def build(
         CommandError: the nodes cannot load one of its slices.
     """
     resolver = Resolver(api, [name for each in (previous, old) if each for name in each.slices])
-    resolver.problems += version_limits.check_blueprint(api.dialect, blueprint)
+    if api.dialect is not ALPHA:
+        for artifact in (blueprint.id, *(each.artifact for each in slices)):
+            resolver.problems += check_coordinates(artifact)
     jars = _resolve_all(resolver, api.dialect, blueprint, slices, old)
     known = [jar for jar in jars.values() if jar]
     list_used = partial(_list_resource_types, api, old) if old else None
@@ -101,9 +103,8 @@ def build(
     start = _plan_start(api, blueprint, jars, is_first=not old)
     resolver.problems += start.problems
     resolver.check()
-    counts = {name: blueprint.instances.get(name, api.dialect.min_instances) for name in jars}
-    if api.dialect.has(Bug.DROPS_ROUTES):
-        blueprint = _run_everywhere(api.dialect, blueprint, counts, core_nodes)
+    counts = {name: blueprint.instances.get(name, 1) for name in jars}
+    blueprint = _run_everywhere(api.dialect, blueprint, counts, core_nodes)
     placeholders = [] if resolver.remotes else _find_placeholders(api, known)
     entries = (
         _entry_of(blueprint.id, blueprint),

@@ -6,7 +6,6 @@ from attrs import evolve
 
 from aether_infra.applications import bug_checks, maven, responses
 from aether_infra.applications.jars import Slice, read_slice, same_content
-from aether_infra.applications.packaging import version_limits
 from aether_infra.applications.packaging.uploads import UploadRules
 from aether_infra.applications.renaming import original_jar
 from aether_infra.applications.repository import checksum, download
@@ -48,7 +47,7 @@ class Resolver:
         jar = self._from_cluster(artifact, given, may_exist=may_exist) if takes_uploads else None
         jar = jar or self._from_maven(artifact, given)
         if jar:
-            self.problems += version_limits.check_slice(self._api.dialect, self._settings, jar)
+            self.problems += bug_checks.check_slice(self._api.dialect, self._settings, jar)
         else:
             self.problems += bug_checks.check_unseen_slice(self._api.dialect, self._settings, artifact)
         return jar

@@ -159,10 +159,6 @@ class InstanceRestarter(Restarter):
         """Restart an instance's service or the task."""
         self._select(node).restart(node)
 
-    def restart_together(self, nodes: Sequence[PlatformNode]) -> None:
-        """Restart the services of core nodes."""
-        self.instances.restart_together(nodes)
-
     def _select(self, node: PlatformNode) -> Restarter:
         return self.manager if node.role == "manager" else self.instances
 

@@ -307,13 +307,6 @@ class TaskRestarter(Restarter):
             self._redeploy(node)
         wait_for_replacement(self.tasks, node, before)
 
-    def restart_together(self, nodes: Sequence[PlatformNode]) -> None:
-        """Redeploy every service, then wait for the new tasks."""
-        for node in nodes:
-            self._redeploy(node)
-        for node in nodes:
-            wait_for_replacement(self.tasks, node, nodes)
-
     def _redeploy(self, node: PlatformNode) -> None:
         service = self.tasks.services.get(node.name)
         if service is None:  # the manager in a team's stack

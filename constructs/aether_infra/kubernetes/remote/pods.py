@@ -268,19 +268,13 @@ class PodRestarter(Restarter):
 
     def force_restart(self, node: PlatformNode) -> None:
         """Delete the pod. Without a quorum, the disruption budget allows no eviction."""
-        self.restart_together([node])
-
-    def restart_together(self, nodes: Sequence[PlatformNode]) -> None:
-        """Delete the pods at once, then wait for the new ones."""
-        down = [node for node in nodes if node.role == "core" and not node.ready]
-        if down and (remedies := self.pods.find_remedies(down)):
+        if node.role == "core" and not node.ready and (remedies := self.pods.find_remedies([node])):
             raise AccessError(
                 "a restart cannot bring back a pod without its host or volume", remedies=remedies
             )
-        before = self.pods.find(*{node.role for node in nodes})
-        self.pods.delete(nodes)
-        for node in nodes:
-            wait_for_replacement(self.pods, node, before)
+        before = self.pods.find(node.role)
+        self.pods.delete([node])
+        wait_for_replacement(self.pods, node, before)
 
     def _try_eviction(self, node: PlatformNode) -> str:
         """Request the eviction, and return why it must be repeated.

@@ -347,16 +347,8 @@ class Rebooter(Restarter):
             self.instances.terminate(node)
             wait_for_replacement(self.instances, node, before)
         else:
-            self.restart_together([node])
-
-    def restart_together(self, nodes: Sequence[PlatformNode]) -> None:
-        """Reboot the instances gracefully, then wait until they pass the load balancers' health checks.
-
-        The health status can be three minutes old, so only Aether itself can confirm that a node has rejoined.
-        """
-        for node in nodes:
             self.oci.run(f"compute instance action --action SOFTRESET --instance-id {node.target}")
-        for node in nodes:
+            # The health status can be three minutes old, so only Aether itself can confirm that a node has rejoined.
             wait_until(partial(self._health_problem, node), SCRIPT_SECONDS)
 
     def _health_problem(self, node: PlatformNode) -> str:
