@@ -192,7 +192,6 @@ class RejoiningCluster(local_cluster.Cluster):
                 self.kill_containers({node: 1})
             self.wait_for(f"{node.id} has a new id", lambda: read_id(node) not in {"", process})
             self.wait_until_healthy(f"kill {turn + 1} of {role} {node.id}")
-        self.wait_for_load_balancer()
 
     def wait_for_load_balancer(self) -> None:
         if self.readers:

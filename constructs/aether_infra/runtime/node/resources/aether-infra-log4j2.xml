@@ -26,7 +26,5 @@
         </Logger>
         <!-- This class prints every setting that is changed at run time, with its value, and each of our test writes. -->
         <Logger name="org.pragmatica.aether.api.DynamicConfigManager" level="warn"/>
-        <!-- This class prints the bootstrap key, which is an ADMIN key until the leader's supervisor has revoked it. -->
-        <Logger name="org.pragmatica.aether.node.BootstrapAdminKeyRegistrar" level="error"/>
     </Loggers>
 </Configuration>

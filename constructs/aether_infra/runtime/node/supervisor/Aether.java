@@ -148,7 +148,7 @@ final class Aether {
     }
 
     /**
-     * Revokes the ADMIN key that Aether derives from the cluster's secret, which no rotation of the API keys would change.
+     * Revokes the ADMIN key that Aether derives from the cluster's secret and prints. No rotation of the API keys changes it.
      * Each new leader would create it again unless the cluster has another ADMIN key, so it gets one that nobody knows.
      */
     void revokeBootstrapKey() throws IOException {

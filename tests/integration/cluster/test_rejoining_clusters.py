@@ -1,0 +1,99 @@
+"""Real core nodes of Aether 1.0.0-rc4 form, heal and update without an outage.
+
+`runtime/node/tests/` covers the same decisions without real nodes. The applications need Maven, and rc4's SDK.
+"""
+
+import subprocess
+import sys
+
+import pytest
+from bare_nodes import build_application
+from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps
+
+from aether_infra.cluster.aether_versions import RC4_RELEASE
+
+pytestmark = [
+    pytest.mark.real,
+    pytest.mark.weekly,
+    *MARKS,
+    pytest.mark.skipif(NODE_RELEASE != RC4_RELEASE, reason="needs a real 1.0.0-rc4 in AETHER_NODE_JAR"),
+]
+IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-rc4"
+# All nodes share one host, and the optimizing compiler would take most of its CPU.
+SHARED_HOST = "-XX:TieredStopAtLevel=1"
+
+
+@pytest.fixture(scope="module")
+def releases(tmp_path_factory):
+    """The step that releases each of two applications."""
+    steps = {}
+    for name in ("ping", "pong"):
+        directory = tmp_path_factory.mktemp(name) / f"{name}-1.0.0"
+        directory.mkdir()
+        for jar in build_application(tmp_path_factory.mktemp("build"), name, "1.0.0"):
+            jar.copy_into(directory)
+        steps[name] = f"release={directory}"
+    return steps
+
+
+@pytest.fixture
+def write(tmp_path):
+    """Synthesizes the file that `init` writes for AWS with some options."""
+
+    def write_stack(name, *options, java=SHARED_HOST):
+        directory = tmp_path / name
+        directory.mkdir()
+        init = ["init", "--cloud=aws", "--name=shop", "--region=eu-west-1", f"--image={IMAGE}", "--yes"]
+        for arguments in ([*init, *options, *[f"--set=node.java_opts={java}"] * bool(java)], ["synth"]):
+            command = [sys.executable, "-m", "aether_infra.cli", *arguments]
+            subprocess.run(command, cwd=directory, check=True, timeout=300)
+        return (directory / "cdktf.out/stacks/aws/cdk.tf.json").copy(tmp_path / f"{name}.json")
+
+    return write_stack
+
+
+@pytest.fixture
+def scenario(subtests, releases, write):
+    def run(*steps, stack=None):
+        start = ["start", releases["ping"], "load", "write"]
+        run_steps(subtests, "rejoining_cluster.py", stack or write("three"), *start, *steps, jar=NODE_JAR)
+
+    return run
+
+
+def test_every_killed_node_votes_again_and_no_other_notices(scenario):
+    scenario("kill_leader=30", "kill_follower=10", "status")
+
+
+def test_a_node_returns_with_an_empty_volume_and_after_it_has_frozen(scenario):
+    scenario("empty", "freeze", "status")
+
+
+def test_rolling_updates_fail_no_request(scenario):
+    scenario("roll", "roll", "roll")
+
+
+def test_a_cluster_grows_to_five_nodes_and_shrinks_again(scenario, write):
+    three, five = write("three"), write("five", "--nodes=5")
+    retiring = write("retiring", "--nodes=5", "--retiring_nodes=2")
+    steps = [f"roll={five}", "restart_without_last", "roll", f"roll={retiring}", f"roll={three}", "delete=2"]
+    scenario(*steps, "status", stack=three)
+
+
+def test_restarts_of_all_nodes_restore_exactly_the_applications(scenario, releases):
+    restarts = ["restart", "restart", "restart=empty"] * 3
+    scenario(releases["pong"], *restarts[:3], "remove=pong", "restart=stale", *restarts[3:], "lose_quorum")
+
+
+def test_partitions_and_dns_outages_end_by_themselves(scenario):
+    scenario("partition=follower", "partition=leader", "partition=all", "lose_dns", "lose_dns=servfail")
+
+
+def test_without_the_repairs_the_nodes_end_a_stall_by_themselves(scenario, write):
+    omit = "-Daether-infra.repairs=omit=batch-ids,late-batches"
+    scenario("stall", stack=write("unrepaired", java=f"{SHARED_HOST} {omit}"))
+
+
+def test_the_staging_size_forms_ten_times_under_its_quota(subtests, releases, write):
+    steps = ["limit=0.5", "start", releases["ping"], *["restart"] * 9]
+    run_steps(subtests, "rejoining_cluster.py", write("staging", "--staging", java=""), *steps, jar=NODE_JAR)
