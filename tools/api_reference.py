@@ -50,7 +50,7 @@ INTERNAL: Final = """
 add_optional add_protection aether_cluster allows_other_keys check_command claim_name cloud_config core_metrics dialect
 every_table every_value expiry_warnings find_statements fqn has_key instance_arguments joined_command log_filter
 log_in_script machine_settings manager_settings mount_statement of other_keys raw_value ready_check replacements
-resolved_tables restart_on_new_keys restart_policy settings_file slot_of stack_names start_command staying_nodes
+resolved_tables restart_on_new_keys settings_file stack_names start_command staying_nodes
 """.split()  # noqa: SIM905 - reads better
 """Members that only the package's own classes need."""
 RARELY_CREATED: Final = ("Alarms", "KmsKeyAccess", "Machine", "NodeAccess", "Release", "TrafficCheck")

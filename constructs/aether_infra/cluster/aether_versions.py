@@ -8,7 +8,6 @@ from typing import Final
 from attrs import field, frozen
 
 from aether_infra.cluster.dialects import ALPHA, Dialect
-from aether_infra.cluster.restart_policy import RestartPolicy
 
 
 @frozen(kw_only=True)
@@ -45,15 +44,6 @@ class Release:
     """Whether nodes can use TLS (`cluster.tls`)."""
     environment: Mapping[str, str] = field(factory=dict)
     """Additional environment variables that the node reads."""
-
-    @property
-    def restart_policy(self) -> RestartPolicy:
-        """How the core nodes are updated and repaired."""
-        return RestartPolicy()
-
-    def slot_of(self, node_id: str) -> str:
-        """The stable name of a node, such as `node-1`, from the id that Aether reports, such as `node-1-r5f3a09c1`."""
-        return self.restart_policy.stable_name(node_id)
 
 
 DEFAULT_RELEASE: Final = Release(

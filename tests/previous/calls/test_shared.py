@@ -23,7 +23,7 @@ def test_shared(tmp_path: Path) -> None:
     config = use_configuration(program)
     app = program.call(build_app, [config], tmp_path, ["aws"], in_fleet=True)
     assert [each.node.id for each in app.node.children] == [f"{config.cluster.name}-aws"]
-    use_cluster(program, config)
+    use_cluster(program)
     use_values(program, config)
     use_base_classes(program)
     program.call(aether_infra.move_construct, program.stack, "before", to="after")
@@ -57,7 +57,7 @@ def use_configuration(program: Program) -> AetherConfig:
     return config
 
 
-def use_cluster(program: Program, config: AetherConfig) -> None:
+def use_cluster(program: Program) -> None:
     cluster = program.call(AetherCluster.for_image, IMAGE, "shop", (5, 6, 9), 8171, 1111, retiring_nodes=2)
     assert (cluster.max_workers, cluster.ports.application, cluster.heap_mib) == (4, 8171, 1111)
     assert program.call(cluster.is_retiring, "node-5")
@@ -66,7 +66,6 @@ def use_cluster(program: Program, config: AetherConfig) -> None:
     assert "node-5.internal" in peers
     variables = program.call(cluster.environment, peers, "node-2")
     assert (variables["CLUSTER_PEERS"], variables["NODE_ID"]) == (peers, "node-2")
-    assert program.call(config.release.slot_of, "node-1") == "node-1"
 
 
 def use_values(program: Program, config: AetherConfig) -> None:
