@@ -32,12 +32,12 @@ from urllib.parse import unquote, urlsplit
 from aether_server import ROLES, Response, base
 
 MIN_INSTANCES = 3  # [slices]
-MAX_SEATS = 15  # [seats] unless the nodes have CORE_MAX, which the supervisor removes
 ENVELOPE_VERSIONS = range(1000, 1008)  # [slices]
 ROUTES = (  # [routes]
     ("GET", "/api/v1/whoami", "VIEWER", "LOCAL", "whoami"),
     ("GET", "/api/v1/metrics", "VIEWER", "LOCAL", "metrics"),
     ("GET", "/api/v1/metrics/prometheus", "VIEWER", "LOCAL", "prometheus"),
+    ("GET", "/api/v1/metrics/comprehensive", "VIEWER", "LOCAL", "progress"),
     ("GET", "/api/v1/events", "VIEWER", "LOCAL", "events"),
     ("GET", "/api/v1/nodes/status", "VIEWER", "LEADER", "status"),
     ("GET", "/api/v1/nodes/status/([^/]+)", "VIEWER", "LOCAL", "status"),
@@ -51,6 +51,7 @@ ROUTES = (  # [routes]
     ("POST", "/api/v1/config", "OPERATOR", "LEADER", "set_override"),
     ("DELETE", "/api/v1/config/([^/]+)", "OPERATOR", "LEADER", "delete_override"),
     ("GET", "/api/v1/cluster/config", "VIEWER", "LEADER", "seats"),
+    ("POST", "/api/v1/cluster/config", "OPERATOR", "LEADER", "describe"),
     ("POST", "/api/v1/cluster/scale", "OPERATOR", "LEADER", "resize"),
     ("GET", "/api/v1/cluster/keys", "VIEWER", "LEADER", "list_keys"),
     ("POST", "/api/v1/cluster/keys", "ADMIN", "LEADER", "create_key"),
@@ -92,7 +93,10 @@ class State:
     started_at: dict[str, float]
     """The running processes. One that is not a voter waits for a seat."""
     seats: int = 3
+    seat_limits: tuple[int, int] = (3, 15)
+    """The minimum is the size at formation, and the maximum is Aether's default without CORE_MAX. [seats]"""
     seats_version: int = 1
+    decisions: int = 0
     overrides: dict[str, str] = field(default_factory=dict)
     keys: dict[str, str] = field(default_factory=lambda: {"bootstrap-admin": "ACTIVE"})
     files: dict[str, bytes] = field(default_factory=dict)
@@ -124,8 +128,11 @@ class RuntimeCluster:
     """The nodes of one cluster. `keys` has the role of each API key."""
 
     def __init__(self, ids: Sequence[str], keys: Mapping[str, str]) -> None:
-        self.state = State(list(ids), ids[0], dict.fromkeys(ids, time.time() - 3600), len(ids))
+        self.state = State(
+            list(ids), ids[0], dict.fromkeys(ids, time.time() - 3600), len(ids), (len(ids), 15)
+        )
         self.keys = keys
+        self.name = "contract"
         self.settings = {"slice.repositories": "[builtin]"}
         self.stuck: set[str] = set()
         """The processes whose instances never finish loading."""
@@ -162,6 +169,7 @@ class RuntimeCluster:
                 )
             if server == "LEADER":
                 self._forward(self.state.leader)
+            self.state.decisions += method != "GET"
             return 200, getattr(self, f"_{name}")(body, *map(unquote, match.groups()))
         self.not_found.append(f"{method} {path}")
         return 404, f"File not found: {path}".encode()
@@ -192,6 +200,9 @@ class RuntimeCluster:
     def _prometheus(self, _: bytes) -> bytes:
         return f"# TYPE aether_cluster_nodes gauge\naether_cluster_nodes {len(self.state.started_at)}.0\n".encode()
 
+    def _progress(self, _: bytes) -> Any:
+        return {"consensus": {"decisionsCount": self.state.decisions, "oldestPendingBatchAgeMs": 0}}
+
     def _events(self, _: bytes) -> Any:
         return self.state.events
 
@@ -214,6 +225,7 @@ class RuntimeCluster:
             },
             "nodeId": self._node,
             "leader": leader,
+            "isLeader": self._node == leader,
             "voterReconfiguration": {
                 "stage": "STABLE" if state.voters else "GENESIS_PENDING",
                 "installedVoters": state.voters,
@@ -247,7 +259,23 @@ class RuntimeCluster:
 
     def _seats(self, _: bytes) -> Any:
         state = self.state
-        return {"coreCount": state.seats, "coreMax": MAX_SEATS, "configVersion": state.seats_version}
+        minimum, maximum = state.seat_limits
+        limits = {"coreMin": minimum, "coreMax": maximum}
+        return {
+            "clusterName": self.name,
+            "coreCount": state.seats,
+            "configVersion": state.seats_version,
+            **limits,
+        }
+
+    def _describe(self, body: bytes) -> Any:  # [seats]
+        state = self.state
+        description = tomllib.loads(json.loads(body)["tomlContent"])
+        limits = description["cluster"]["core"]
+        state.seat_limits = (limits["min"], limits["max"])
+        state.seats = sum(source["core"]["count"] for source in description["source"].values())
+        state.seats_version += 1
+        return {"configVersion": state.seats_version}
 
     def _resize(self, body: bytes) -> Any:  # [seats]
         state = self.state
@@ -257,8 +285,11 @@ class RuntimeCluster:
             raise RejectionError(409, "Config version conflict")
         if count < MIN_INSTANCES or count % 2 == 0:
             raise RejectionError(400, f"Invalid core count: {count}. Must be an odd number >= 3")
-        if count > MAX_SEATS:
-            raise RejectionError(400, f"Invalid core max: {MAX_SEATS}")
+        minimum, maximum = state.seat_limits
+        if count < minimum:
+            raise RejectionError(409, f"Quorum safety violation: {count} is below {minimum}")
+        if count > maximum:
+            raise RejectionError(400, f"Invalid core max: {maximum}")
         state.seats = count
         state.seats_version += 1
         return {"success": True}

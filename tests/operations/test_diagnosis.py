@@ -5,7 +5,9 @@ import re
 import subprocess
 from datetime import UTC, datetime
 from importlib.resources import files
+from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from deployed_cluster import LABELS, READY, TASKS, Deployment, Servers, task
@@ -15,6 +17,7 @@ from aether_infra.cli.target_options import Target
 from aether_infra.operations.merged_logs import CANNOT_START, JOINED, NOT_READY, SERVING
 from aether_infra.operations.platform_health import START_REMEDY
 from aether_infra.provisioning import node_watch
+from aether_infra.remote.management_api import ApiError, ManagementApi
 
 CAUSE = "java.lang.UnsatisfiedLinkError: failed to map segment"
 FATAL = CANNOT_START + CAUSE
@@ -117,6 +120,20 @@ def test_each_command_shows_a_fatal_error(
     node = "aether-node-1" if case == "kubernetes" else "node-1"
     assert run(["logs", "--node", node, "--level", "error"]) == 0
     assert capsys.readouterr().out.endswith(f"{FATAL}\n")
+
+
+@pytest.mark.parametrize("case", ["aws", "gcp-vm"])
+def test_status_names_the_slot_for_which_the_others_wait(case, deployed, monkeypatch, capsys) -> None:
+    """No Aether runs until all three slots can form a cluster, so only the supervisors' logs know the cause."""
+    waiting = "waiting for node-3, which does not respond, to form a cluster"
+    create(deployed, case, NOT_READY + waiting)
+    config = Path("aether.toml")
+    config.write_text(config.read_text("utf-8").replace("1.0.0-alpha", "1.0.0-rc4"), "utf-8")
+    monkeypatch.setattr(ManagementApi, "send", Mock(side_effect=ApiError("connection refused")))
+    assert run(["status"]) == 1
+    error = capsys.readouterr().err
+    assert f"Its log says: {waiting}" in error
+    assert "first core node" not in error
 
 
 def list_bundle_errors() -> list[str]:

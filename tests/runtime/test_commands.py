@@ -177,7 +177,8 @@ def test_a_slot_is_down_until_its_new_process_has_the_seat(cluster, cli, deploy)
     assert "-r0" not in output
 
 
-@pytest.mark.parametrize("slot", ["node-1", "node-3"])
+@pytest.mark.parametrize("cluster", [5], indirect=True)
+@pytest.mark.parametrize("slot", ["node-1", "node-5"])
 def test_status_names_the_slot_without_which_the_cluster_has_formed(cluster, cli, slot):
     cluster.state.voters.remove(cluster.process(slot))
     cluster.state.leader = cluster.state.voters[0]

@@ -156,6 +156,7 @@ def test_the_status_names_the_voters_and_the_leader(nodes, api):
     assert status.members.observer == status.members.leader
     assert status.uptime_seconds > 0
     document = api.fetch(api.routes.status)
+    assert document["isLeader"]
     assert (document["leader"], document["voterReconfiguration"]["stage"]) == (document["nodeId"], "STABLE")
 
 
@@ -190,6 +191,16 @@ def test_a_key_is_written_read_and_deleted_through_any_node(nodes):
     for _ in range(2):
         delete_key(last, "restarts.node-1")
     assert first.fetch(first.routes.config_overrides) == {}
+
+
+def test_a_write_counts_as_a_decision(api):
+    def read_progress():
+        return api.fetch("/api/v1/metrics/comprehensive")["consensus"]
+
+    before = read_progress()["decisionsCount"]
+    write_key(api, "checked", "0")
+    eventually(lambda: read_progress()["decisionsCount"] > before)
+    eventually(lambda: read_progress()["oldestPendingBatchAgeMs"] == 0)
 
 
 def test_a_write_is_an_event_with_its_time(api):
@@ -287,11 +298,32 @@ def test_the_seats_change_only_from_their_current_version_and_within_the_maximum
 
     before = api.fetch("/api/v1/cluster/config")
     version = before["configVersion"]
-    assert (before["coreCount"], before["coreMax"]) == (3, 15)
+    assert [before[name] for name in ("clusterName", "coreCount", "coreMin", "coreMax")] == [
+        "contract",
+        3,
+        3,
+        15,
+    ]
     requests = [(4, version), (17, version), (3, version + 1)]
     assert [rejection(resize, *each).status for each in requests] == [400, 400, 409]
     resize(3, version)
     assert api.fetch("/api/v1/cluster/config")["configVersion"] == version + 1
+
+
+def test_a_description_of_the_cluster_replaces_the_limits_of_its_seats(api):
+    description = (
+        'config_version = "1.0.0"\n[cluster]\nname = "contract"\nversion = "1.0.0"\n[cluster.core]\nmin = 3\nmax = 7\n'
+        '[source.slots]\ntype = "forge"\n[source.slots.core]\ncount = 3\n'
+    )
+    version = api.fetch("/api/v1/cluster/config")["configVersion"]
+    api.fetch("/api/v1/cluster/config", "POST", {"tomlContent": description, "expectedVersion": version})
+    after = api.fetch("/api/v1/cluster/config")
+    assert [after[name] for name in ("coreCount", "coreMin", "coreMax", "configVersion")] == [
+        3,
+        3,
+        7,
+        version + 1,
+    ]
 
 
 def test_the_bootstrap_key_is_replaced_and_revoked(api):
