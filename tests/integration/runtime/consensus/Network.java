@@ -46,6 +46,14 @@ final class Network {
         return run(limit, (_, _) -> false);
     }
 
+    /// Loses the next message of a random stream, as Aether does when a connection stays congested.
+    synchronized void loseMessage() {
+        var busy = streams.values().stream().filter(messages -> !messages.isEmpty()).toList();
+        if (!busy.isEmpty()) {
+            busy.get(random.nextInt(busy.size())).remove();
+        }
+    }
+
     /// A stream waits while its next message is delayed.
     boolean run(int limit, BiPredicate<Stream, ProtocolMessage> isDelayed) {
         for (var count = 0; count < limit; count++) {

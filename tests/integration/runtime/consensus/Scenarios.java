@@ -93,7 +93,7 @@ public final class Scenarios {
 
     private enum Outcome { HEALTHY, STALLED, DIVERGED, REPEATED }
 
-    /// Kills and replaces random nodes during writes, while messages arrive in a random order.
+    /// Kills and replaces random nodes during writes, while messages are reordered and lost.
     private Outcome replaceNodes() {
         start(voters);
         for (var round = 0; round < REPLACEMENTS; round++) {
@@ -125,9 +125,20 @@ public final class Scenarios {
         var writes = new ArrayList<Promise<?>>();
         for (var number = 0; number < 6; number++) {
             writes.add(anyNode().write(random.nextBoolean() ? "equal " + label : "unique " + label + " " + number));
-            network.run(random.nextInt(25));
+            for (var step = random.nextInt(25); step > 0; step--) {
+                disturb();
+                network.run(1);
+            }
         }
         return writes;
+    }
+
+    private void disturb() {
+        switch (random.nextInt(20)) {
+            case 0 -> network.loseMessage();
+            case 1 -> anyNode().fireTimers();
+            default -> {}
+        }
     }
 
     /// Lets time pass. Returns false if the nodes never stop sending.
