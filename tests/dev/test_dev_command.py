@@ -32,14 +32,17 @@ from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.member_list import read_membership
 
 JAVA = """
-import json, os, sys
+import json, os, sys, time
 home = os.path.dirname(os.path.dirname(sys.argv[0]))
 with open(f"{home}/behavior.json") as file:
     behavior = json.load(file)
 if "-version" in sys.argv:
     sys.stderr.write(f"    java.home = {home}\\n    java.specification.version = {behavior['version']}\\n")
     sys.exit()
-print("a line of the log \\x1b[2J", flush=True)
+if "silent_seconds" in behavior:
+    time.sleep(behavior["silent_seconds"])
+else:
+    print("a line of the log \\x1b[2J", flush=True)
 with open("repairs.txt", "w") as file:
     file.writelines(f"{line}\\n" for line in behavior["repairs"])
 if behavior["exits"]:
@@ -458,3 +461,11 @@ def test_a_taken_port_is_reported_with_a_remedy(computer, capsys):
     with socket.create_server(("127.0.0.1", computer.port)):
         assert computer.run() == 2
     assert re.search(r"is in use. To use a free one, add --port \d+", capsys.readouterr().err)
+
+
+def test_a_slow_and_silent_node_gets_more_time_on_request(computer, monkeypatch, capsys):
+    monkeypatch.setattr(local_node, "START_SECONDS", 0.1)
+    assert computer.run("--start-timeout=1", silent_seconds=600) == 1
+    error = "not ready after 1 s, and has logged nothing. If this computer is busy, add --start-timeout 2"
+    assert error in capsys.readouterr().err
+    assert computer.run("--start-timeout=300", silent_seconds=0.3) == 0

@@ -1,10 +1,12 @@
 """The variables of `--env` and `--env-file`."""
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from aether_infra.dev.local_variables import read_variables
 
-FILE = "# A comment\nZIP=007\nFLAG=true\nURL=https://example.com/?a=b#c\nNAME=Zoë ${HOME}\nPEM='one\ntwo'\nEMPTY=\n"
+FILE = "# A comment\nZIP=007\nFLAG=true\nURL=https://example.com/?a=b#c\nNAME='Zoë ${HOME}'\nPEM='one\ntwo'\nEMPTY=\n"
 VALUES = {
     "ZIP": "007",
     "FLAG": "true",
@@ -49,6 +51,29 @@ def test_later_files_override_earlier_ones_and_options_override_all(read, monkey
     assert found == ({"A": "1", "B": "2", "C": "'3' = #3", "D": "own"}, [])
 
 
+def test_references_take_the_options_and_then_the_earlier_lines(read, monkeypatch):
+    monkeypatch.setenv("OWN", "${not expanded}")
+    first = "HOST=file\nPORT=1\nEMPTY=\nFLAGS=-a\nTEXT='${HOST}'"
+    second = 'URL="${HOST}:${PORT}/${EMPTY}$PORT"\nFLAGS=${FLAGS} -b\nCOPY=${TEXT} ${OWN} ${ABSENT:-default}'
+    variables, errors = read(first, second, assignments=["HOST=option", "OWN"])
+    assert not errors
+    expanded = [variables[name] for name in ("URL", "FLAGS", "COPY")]
+    assert expanded == ["option:1/$PORT", "-a -b", "${HOST} ${not expanded} default"]
+
+
+def test_references_cannot_grow_without_limit(read):
+    lines = [f"V{number + 1}=${{V{number}}}${{V{number}}}" for number in range(60)]
+    [error] = read("\n".join(["V0=x", *lines]))[1]
+    assert "more than 128 KiB" in str(error)
+
+
+@given(st.text('${}:-A #="é', max_size=12))
+def test_single_quotes_keep_any_text_also_through_a_reference(tmp_path_factory, text):
+    path = tmp_path_factory.getbasetemp() / "quoted.env"
+    path.write_text(f"A='{text}'\nB=${{A}}", "utf-8")
+    assert read_variables([path], []) == ({"A": text, "B": text}, [])
+
+
 @pytest.mark.parametrize(
     ("bad", "message", "good"),
     [
@@ -57,6 +82,13 @@ def test_later_files_override_earlier_ones_and_options_override_all(read, monkey
         ('A="private', "close each quote", 'A="private"'),
         ("private+/w==", "has an invalid name", "A=private+/w=="),
         ("A=\u201cprivate\u201d", "use straight quotes", 'A="\u201cprivate\u201d"'),
+        ("A=${private}", "has no value", "A='${private}'"),
+        ('A="${LAST}"', "set it in an earlier line", 'LAST=1\nA="${LAST}"'),
+        ("A=${PATH}", "has no value", "A=${PATH:-private}"),
+        ("A=${FIRST:?private}", "invalid reference", "A=${FIRST}"),
+        ("A=${FIRST-private}", "invalid reference", "A=${FIRST:-private}"),
+        ("A=${B:-${private}}", "invalid reference", "A='${B:-${private}}'"),
+        ("A=private${", "single quotes", "A='private${'"),
         ("FIRST=private", "another value", ""),
         ("AETHER_DATABASE_HOST=private", "AETHER_DATABASE_HOST, which is reserved", ""),
         ("JAVA_TOOL_OPTIONS=private", "is reserved", ""),

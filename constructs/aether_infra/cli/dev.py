@@ -19,7 +19,7 @@ from aether_infra.cli.dev_output import print_access, print_release
 from aether_infra.cli.options import FILE
 from aether_infra.cli.terminal import echo
 from aether_infra.cluster.aether_versions import DEFAULT_VERSION
-from aether_infra.dev import databases, local_variables, node_keys
+from aether_infra.dev import databases, local_node, local_variables, node_keys
 from aether_infra.dev.advice import LOCAL_URL
 from aether_infra.dev.applications import check_separate, group_paths
 from aether_infra.dev.build_watcher import Build, Builds
@@ -105,7 +105,7 @@ READY: Final = "Ready"
     type=click.FloatRange(min=1),
     default=START_SECONDS,
     show_default=True,
-    help="Seconds that a new build may take to start.",
+    help=f"Seconds that a new build may take to start. The node gets as many, but at least {local_node.START_SECONDS}.",
 )
 @click.option(
     ALLOW_DEFECTS,
@@ -134,7 +134,7 @@ def command(*, paths: Sequence[Path], start_timeout: float, allows_defects: bool
     with _stop_on_signals():
         launch = _prepare_launch(_NodeOptions(**options), errors)
         report(f"Starting Aether {DEFAULT_VERSION}{'' if paths else ' with the demo'}")
-        with run_node(launch) as node:
+        with run_node(launch, start_timeout) as node:
             print_access(node, launch)
             datasources = databases.list_datasources(launch.databases)
             deployers = []

@@ -28,6 +28,7 @@ from aether_infra.remote.management_api import ApiError, ManagementApi, NoRespon
 from aether_infra.remote.member_list import read_membership
 
 START_SECONDS: Final = 180
+"""How long a node may take to start, unless `--start-timeout` allows more."""
 POLL_SECONDS: Final = 0.1
 LOG_SECONDS: Final = 2
 """How long to wait for the last lines of a node that has exited."""
@@ -96,7 +97,7 @@ def _try_to_bind(port: int, kind: socket.SocketKind) -> str:
 
 
 @contextmanager
-def run_node(launch: Launch) -> Iterator[LocalNode]:
+def run_node(launch: Launch, start_seconds: float = 0) -> Iterator[LocalNode]:
     """Yield a node that accepts deployments, and print its log. Raises a CommandError if it does not start."""
     with TemporaryDirectory(prefix="aether-dev-") as name:
         directory = Path(name).resolve()
@@ -117,7 +118,7 @@ def run_node(launch: Launch) -> Iterator[LocalNode]:
         )
         node = LocalNode(launch, directory, process)
         try:
-            node.wait_until_ready()
+            node.wait_until_ready(max(start_seconds, START_SECONDS))
             yield node
         finally:
             node.kill()
@@ -140,6 +141,7 @@ class LocalNode:
         self._has_debugger = bool(launch.debug_port)
         self._directory = directory
         self._process = process
+        self._has_logged = False
         self._log = threading.Thread(target=self._relay_log, daemon=True)
         self._log.start()
 
@@ -153,7 +155,10 @@ class LocalNode:
             raise NodeExitError(f"the node was killed by signal {-code}")
         if code == OUT_OF_MEMORY_STATUS:
             raise NodeExitError(f"the node has run out of memory. {HEAP_GROWS}, so run the command again")
-        raise NodeExitError(f"the node has exited with status {code}: see its log above")
+        raise NodeExitError(f"the node has exited with status {code}{self._refer_to_log()}")
+
+    def _refer_to_log(self) -> str:
+        return ": see its log above" if self._has_logged else ", and has logged nothing"
 
     def wait_while_suspended(self) -> None:
         """Wait until a debugger lets the node respond. Raises a NodeExitError if the process has ended."""
@@ -183,16 +188,19 @@ class LocalNode:
                     "so restart dev before it is full"
                 )
 
-    def wait_until_ready(self) -> None:
+    def wait_until_ready(self, seconds: float) -> None:
         """Wait until the node accepts blueprints, and tell `app deploy` that it has the repairs."""
-        deadline = time.monotonic() + START_SECONDS
+        deadline = time.monotonic() + seconds
         while not (on_duty_at := self._find_time_on_duty()):
             try:
                 self.check_alive()
             finally:
                 self._check_agents()  # An agent reports before it ends the JVM, and its error explains the exit.
             if time.monotonic() > deadline:
-                raise CommandError(f"the node is not ready after {START_SECONDS} s: see its log above")
+                raise CommandError(
+                    f"the node is not ready after {seconds:g} s{self._refer_to_log()}. "
+                    f"If this computer is busy, add --start-timeout {2 * seconds:g}"
+                )
             time.sleep(POLL_SECONDS)
         self._check_loopback()
         self._report_repairs(on_duty_at)
@@ -213,6 +221,7 @@ class LocalNode:
         if self._process.stdout:
             with self._process.stdout as lines:
                 for line in lines:
+                    self._has_logged = True
                     with suppress(OSError):  # The terminal is closed, and the command is about to end.
                         report(line.decode("utf-8", "replace").rstrip("\r\n"))
 
