@@ -9,6 +9,7 @@ import random
 import shutil
 import sys
 import tarfile
+import tracemalloc
 import zipfile
 from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stdout
@@ -491,6 +492,17 @@ def test_an_oversized_backup_is_neither_written_nor_read(old, monkeypatch, capsy
     monkeypatch.setattr(backup_file, "MAX_MIB", 1)
     assert [old.app("backup", FILE), old.app("restore", FILE), old.app("restore", COPY)] == [1, 2, 2]
     assert capsys.readouterr().err.count(" 1 MiB") == 3
+
+
+def test_a_small_file_needs_little_memory(tmp_path):
+    path = tmp_path / "backup.tar.gz"
+    path.write_bytes(gzip.compress(b"text"))
+    tracemalloc.start()
+    try:
+        assert run(["app", "restore", str(path)]) == 2
+        assert tracemalloc.get_traced_memory()[1] < 100 * 2**20
+    finally:
+        tracemalloc.stop()
 
 
 def test_a_backup_starts_again_if_a_deployment_overtakes_it(old, monkeypatch):

@@ -222,9 +222,12 @@ def _read_directory(path: Path) -> dict[str, bytes]:
 
 
 def _read_limited(file: BinaryIO | gzip.GzipFile) -> bytes:
-    content = file.read(MAX_MIB * 2**20 + 1)
-    _check_size(len(content))
-    return content
+    """Read in chunks, because `read` first reserves all the memory that it may need."""
+    content = io.BytesIO()
+    while chunk := file.read(2**20):
+        content.write(chunk)
+        _check_size(content.tell())
+    return content.getvalue()
 
 
 def _read_members(file: BinaryIO) -> dict[str, bytes]:
