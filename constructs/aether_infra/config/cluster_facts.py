@@ -7,7 +7,7 @@ from typing import Any, Final, Literal
 from attrs import frozen
 
 from aether_infra.cluster.cluster import AetherCluster
-from aether_infra.cluster.networks import ANYWHERE, NOBODY, is_private
+from aether_infra.cluster.networks import NOBODY, covers_internet, is_private
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.messages.wording import Phrase, Text
 
@@ -37,7 +37,7 @@ class Listener:
         """Whether all ranges are known, and none is on the side of the network that the load balancer faces."""
         if self.cidrs is None:
             return self.is_public
-        if self.has_prefix_lists or ANYWHERE in self.cidrs or any(map(contains_token, self.cidrs)):
+        if self.has_prefix_lists or covers_internet(self.cidrs) or any(map(contains_token, self.cidrs)):
             return False
         return all(is_private(cidr) == self.is_public for cidr in self.cidrs)
 

@@ -16,7 +16,7 @@ from aether_infra.cluster.aether_versions import (
     release_of_image,
 )
 from aether_infra.cluster.dialects import ALPHA
-from aether_infra.cluster.networks import ANYWHERE, is_private
+from aether_infra.cluster.networks import covers_internet, is_private
 from aether_infra.config.access_checks import find_access_warnings
 from aether_infra.config.authentication import find_unused_token_keys
 from aether_infra.config.cloud import MEASURED_START_SECONDS, warn_of_mutable_tag
@@ -196,7 +196,7 @@ def _warn_of_open_ranges(facts: ClusterFacts) -> Iterator[Problem]:
         ("management_cidrs", exposure.management_cidrs, "management API"),
         ("authorized_cidrs", exposure.authorized_cidrs, "Kubernetes API"),
     ):
-        if ANYWHERE in cidrs:
+        if covers_internet(cidrs):
             yield Problem(
                 facts.path(name), f"exposes the {what} to the internet", "list only your CIDR ranges"
             )

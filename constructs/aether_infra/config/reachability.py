@@ -7,7 +7,7 @@ no route from the internet. These are warnings, because a fix would widen access
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from aether_infra.cluster.networks import ANYWHERE, is_private
+from aether_infra.cluster.networks import ANYWHERE, covers_internet, is_private
 from aether_infra.config.cluster_facts import RANGES_KEYS, ClusterFacts, Listener
 from aether_infra.config.problems import join_words
 from aether_infra.errors import Problem
@@ -30,7 +30,7 @@ def find_unreachable_ports(facts: ClusterFacts) -> Iterator[Problem]:
 
 def _find_mixed_ranges(facts: ClusterFacts, key: str, cidrs: Sequence[str]) -> Iterator[Problem]:
     private = [cidr for cidr in cidrs if is_private(cidr)]
-    if private and len(private) < len(cidrs) and ANYWHERE not in cidrs:
+    if private and len(private) < len(cidrs) and not covers_internet(cidrs):
         message = (
             "mixes public and private ranges, but a public load balancer sees only public client addresses"
         )

@@ -8,10 +8,10 @@ from typing import ClassVar, Final, Literal, Self
 
 from attrs import frozen
 
-from aether_infra.cluster.networks import ANYWHERE, is_private
+from aether_infra.cluster.networks import ANYWHERE, covers_internet, is_private
 from aether_infra.config.checks import list_of, network, number, string
 from aether_infra.config.cloud import HOST_NAME, MaintenanceConfig
-from aether_infra.config.keys import defaults_of, for_constructs, key, rule, warning
+from aether_infra.config.keys import defaults_of, for_constructs, key, rule, safeguard, warning
 from aether_infra.config.problems import join_words, show
 from aether_infra.config.registry_login import RegistryLogin
 from aether_infra.config.section import CloudSection
@@ -21,6 +21,11 @@ from aether_infra.kubernetes.allocatable import pod_millicores
 
 REGIONS: Final = tuple("ams3 atl1 blr1 fra1 lon1 nyc1 nyc2 nyc3 sfo2 sfo3 sgp1 syd1 tor1".split())  # noqa: SIM905
 """Source: https://docs.digitalocean.com/platform/regional-availability/ (as of 2026-11)."""
+OPEN_SSH: Final = (
+    "has ranges that together open SSH to the internet",
+    "list only the CIDR ranges that you connect from",
+)
+"""The message and the hint of that error."""
 WITHOUT_KUBERNETES: Final = ("nyc2",)
 """Source: same as above."""
 RESERVED_RANGES: Final = ("10.229.0.0/16", "10.244.0.0/16", "10.245.0.0/16", "10.246.0.0/24")
@@ -47,6 +52,11 @@ def droplet_memory_mib(size: str) -> int | None:
     """Total memory of a Droplet; None if the size's name does not contain it."""
     found = re.search(r"-(\d+)(gb|mb)(?:-|$)", size)
     return int(found[1]) * (1024 if found[2] == "gb" else 1) if found else None
+
+
+def list_ssh_ranges(management_cidrs: Sequence[str], ssh_key_ids: Sequence[str]) -> list[str]:
+    """The ranges to which the Droplets' firewall opens SSH."""
+    return [cidr for cidr in management_cidrs if ssh_key_ids and cidr != ANYWHERE]
 
 
 def opens_only_ssh(management_cidrs: Sequence[str]) -> bool:
@@ -271,6 +281,11 @@ class DigitaloceanConfig(CloudSection):
             yield self.problem(
                 "management_cidrs", "must list a specific range: the manager receives its secrets over SSH"
             )
+
+    @safeguard
+    def _check_ssh_ranges(self) -> Iterator[Problem]:
+        if self.on_vms and covers_internet(list_ssh_ranges(self.management_cidrs, self.ssh_key_ids)):
+            yield self.problem("management_cidrs", *OPEN_SSH)
 
     @warning
     @for_constructs

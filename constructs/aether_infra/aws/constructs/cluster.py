@@ -38,7 +38,7 @@ from aether_infra.aws.database_settings import PORT as DATABASE_PORT
 from aether_infra.aws.host_names import private_domain_name
 from aether_infra.aws.rotation import RDS_SECRET, ROTATION_HINT, USER_NAME
 from aether_infra.aws.table import DEFAULTS
-from aether_infra.cluster.networks import ANYWHERE
+from aether_infra.cluster.networks import covers_internet
 from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.checks import network as cidr_range
 from aether_infra.config.cloud import ShutdownConfig
@@ -488,7 +488,7 @@ def _find_network_problems(networks: Mapping[str, Network | ExistingNetwork | No
 
 def _find_prefix_list_problems(list_ids: Sequence[str], allowed_cidrs: Sequence[str]) -> Iterator[str]:
     yield from find_prefix_list_problems(list_ids)
-    if list_ids and ANYWHERE in allowed_cidrs:
+    if list_ids and covers_internet(allowed_cidrs):
         yield "allowed_prefix_list_ids has no effect while allowed_cidrs admits everyone: remove allowed_cidrs"
 
 

@@ -6,7 +6,7 @@ from typing import Final
 from aether_infra.aws.host_names import find_long_names, find_unlisted_names
 from aether_infra.aws.limits import CERTIFICATES, RULE_VALUES
 from aether_infra.aws.table import AwsTable
-from aether_infra.cluster.networks import ANYWHERE
+from aether_infra.cluster.networks import covers_internet
 from aether_infra.config.keys import for_constructs, rule, safeguard, warning
 from aether_infra.config.problems import show
 from aether_infra.errors import Problem
@@ -41,7 +41,7 @@ def _check_listener(aws: AwsTable) -> Iterator[Problem]:
 
 @rule
 def _check_prefix_lists(aws: AwsTable) -> Iterator[Problem]:
-    if aws.allowed_prefix_list_ids and ANYWHERE in aws.allowed_cidrs and not aws.has_key("listener_arn"):
+    if aws.allowed_prefix_list_ids and covers_internet(aws.allowed_cidrs) and not aws.has_key("listener_arn"):
         message = "has no effect while allowed_cidrs admits everyone"
         yield aws.problem("allowed_prefix_list_ids", message, "remove allowed_cidrs")
 

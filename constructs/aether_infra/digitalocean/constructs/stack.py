@@ -9,7 +9,7 @@ from cdktf_cdktf_provider_digitalocean.provider import DigitaloceanProvider
 from constructs import Construct
 
 from aether_infra import digitalocean as constructs  # loads only the constructs that are used
-from aether_infra.cluster.networks import ANYWHERE
+from aether_infra.cluster.networks import covers_internet
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.digitalocean.config import MANAGER_SIZE, DigitaloceanConfig
 from aether_infra.digitalocean.constructs.project import add_to_project
@@ -130,7 +130,7 @@ class DigitaloceanStack(InfrastructureStack[DigitaloceanConfig]):
     def _add_alerts(self) -> None:
         url = self.nodes.application_url
         # Uptime checks come from the internet, and a certificate is not valid for an IP address.
-        is_reachable = ANYWHERE in self.allowed_cidrs and (
+        is_reachable = covers_internet(self.allowed_cidrs) and (
             self.config.cloud.domain or url.startswith("http:")
         )
         constructs.Alerts(
