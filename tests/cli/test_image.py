@@ -113,6 +113,43 @@ def test_the_login_uses_the_role_that_terraform_assumes(deployed, docker) -> Non
     assert docker["logins"] == {ECR: "AWS"}
 
 
+def test_a_credential_helper_pushes_with_that_role_too(deployed, docker, capfd) -> None:
+    role = {"Credentials": {"AccessKeyId": "ASIAROLE", "SecretAccessKey": "s", "SessionToken": "t"}}
+    setting = 'assume_role = "arn:aws:iam::123456789012:role/deploy"'
+    deploy(deployed, settings=setting, **{"aws sts assume-role": role})
+    docker.change(helper_key="ASIAROLE")
+    assert run(["image", "push"]) == 0
+    assert "the push uses the helper's credentials" in capfd.readouterr().err
+    assert len(docker["pushed"]) == 1
+
+
+@pytest.mark.parametrize(
+    ("name", "engine"),
+    [
+        ("docker", {"driver": "docker-container"}),
+        ("docker", {"platforms": []}),
+        ("docker", {"is_podman": True}),
+        ("podman", {"is_podman": True}),
+    ],
+    ids=["container builder", "no Buildx", "Podman as docker", "Podman"],
+)
+def test_every_engine_pushes_what_it_has_built(name, engine, deployed, docker, capfd) -> None:
+    deploy(deployed)
+    docker.change(**engine)
+    docker.executable.rename(docker.executable.with_name(name))
+    assert run(["image", "push"]) == 0
+    [digest] = docker["pushed"].values()
+    assert tomllib.loads(capfd.readouterr().out)["cloud"]["image"] == f"{REGISTRIES['aws']}@{digest}"
+
+
+def test_podman_needs_qemu_for_another_architecture(deployed, docker, capfd) -> None:
+    deploy(deployed, settings=ARM)
+    docker.change(is_podman=True)
+    assert "Podman also needs the package qemu-user-static" in refuse(capfd, 1)[0]
+    docker.change(platforms=["linux/arm64"])
+    assert run(["image", "push"]) == 0
+
+
 def test_a_local_image_can_be_pushed_twice_despite_immutable_tags(deployed, docker, capfd) -> None:
     deploy(deployed)
     docker.change(images={"mine:1": describe_image("linux/amd64")})
@@ -122,7 +159,7 @@ def test_a_local_image_can_be_pushed_twice_despite_immutable_tags(deployed, dock
     assert run(["image", "push", "mine:1"]) == 0
     assert capfd.readouterr().out == first
     assert len(docker["pushed"]) == 2
-    assert "build" not in {call[0] for call in docker["calls"]}
+    assert not any("build" in call for call in docker["calls"])
 
 
 def test_the_manager_s_image_gets_the_manager_s_key(deployed, docker, capfd) -> None:

@@ -2,6 +2,7 @@
 
 import secrets
 import shlex
+from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Final
 
@@ -46,28 +47,31 @@ def push(image: str | None, files: tuple[str, ...], cloud: str | None) -> None:
     aether-infra image push my-node:1.0.0
 
     Without IMAGE, the command builds the patched image for the nodes' CPU architecture: Aether with the current JDK
-    and Netty, and a JDBC driver. It needs Docker and the cloud's CLI. The cluster's first deployment creates the
-    registry.
+    and Netty, and a JDBC driver. It needs Docker or Podman, and the cloud's CLI. The cluster's first deployment
+    creates the registry.
     """
     section = load_one(files, cloud, safeguards=False)
     platform = docker.PLATFORMS[section.architecture]
     login = _find_login(section, platform)
-    if docker.find_platform() != platform and not image:
-        docker.require_emulator(platform)
-    is_manager = bool(image and docker.inspect_image(image, platform).entry_point == MANAGER_ENTRY_POINT)
+    engine = docker.find_engine()
+    if not image:
+        engine.require_emulator(platform)
+    is_manager = bool(image and engine.inspect_image(image, platform).entry_point == MANAGER_ENTRY_POINT)
     cluster = _read_registry(section)
     registry = cluster.outputs["registry_url"]
-    _log_in(login, cluster, registry.partition("/")[0])
+    is_logged_in = _log_in(engine, login, cluster, registry.partition("/")[0])
 
     # Tags are immutable on AWS and Google Cloud, so every run uses a new one.
     name = f"{registry}:{datetime.now(UTC):%Y%m%d-%H%M%S}-{secrets.token_hex(3)}"
     official = _find_official_image(section)
     if image:
-        docker.DOCKER.run("tag", image, name)
+        engine.executable.run("tag", image, name)
     else:
         report(f"Building the patched image of {official} for {platform}")
-        docker.build(NODE_IMAGE, name, platform, {"AETHER_IMAGE": official})
-    pushed = f"{registry}@{_push(name, cluster)}"
+        engine.build(NODE_IMAGE, name, platform, {"AETHER_IMAGE": official})
+    # The helper must use the role that Terraform assumes. A session from before the build could have expired.
+    helper_variables = {} if is_logged_in else _find_cli(cluster).environment
+    pushed = f"{registry}@{_push(engine, name, cluster, helper_variables)}"
 
     report(f"Set these keys in {section.config.source}, and run `{cluster.command('deploy')}`:")
     if is_manager:
@@ -107,22 +111,32 @@ def _read_registry(section: CloudSection) -> DeployedCluster:
     raise NotDeployedError(f"there is no registry, because {cause}", remedies=remedies)
 
 
-def _log_in(login: RegistryLogin, cluster: DeployedCluster, host: str) -> None:
+def _log_in(engine: docker.Engine, login: RegistryLogin, cluster: DeployedCluster, host: str) -> bool:
+    """Return whether the login was stored. Otherwise a credential helper fetches its own."""
     report(f"Logging in to {host}")
+    failure = f"{engine.title} cannot log in to {host}"
     if not login.command:
-        report(f"If Docker prompts, log in {login.hint}")
-        if not docker.run_visibly("login", host):
-            remedy = Remedy(f"In a terminal, log in {login.hint}", [f"docker login {host}"])
-            raise CommandError(f"Docker cannot log in to {host}", remedies=[remedy])
-        return
+        report(f"If {engine.title} prompts, log in {login.hint}")
+        if not engine.run_visibly("login", host):
+            remedy = Remedy(f"In a terminal, log in {login.hint}", [engine.format_command("login", host)])
+            raise CommandError(failure, remedies=[remedy])
+        return True
     try:
-        cli: Executable = CLOUDS[cluster.cloud].load_module("remote.access").registry_cli(cluster)
-        password = cli.run("", *login.arguments(host)).strip()
+        password = _find_cli(cluster).run("", *login.arguments(host)).strip()
         if login.user:
-            docker.DOCKER.run(f"login --username {login.user} --password-stdin", host, stdin=password)
+            engine.log_in(host, login.user, password)
     except ExecutableError as error:
-        remedy = cluster.remedy("To check your credentials", "doctor --account")
-        raise CommandError(f"Docker cannot log in to {host}: {error}", remedies=[remedy]) from None
+        if not docker.READ_ONLY_HELPER.search(error.output):
+            remedy = cluster.remedy("To check your credentials", "doctor --account")
+            raise CommandError(f"{failure}: {error}", remedies=[remedy]) from None
+        report("note: your credential helper stores no login, so the push uses the helper's credentials")
+        return False
+    return True
+
+
+def _find_cli(cluster: DeployedCluster) -> Executable:
+    cli: Executable = CLOUDS[cluster.cloud].load_module("remote.access").registry_cli(cluster)
+    return cli
 
 
 def _find_official_image(section: CloudSection) -> str:
@@ -134,10 +148,10 @@ def _find_official_image(section: CloudSection) -> str:
     return DEFAULT_IMAGE.replace(DEFAULT_VERSION, str(section.config.cluster.version).removeprefix("v"))
 
 
-def _push(name: str, cluster: DeployedCluster) -> str:
+def _push(engine: docker.Engine, name: str, cluster: DeployedCluster, variables: Mapping[str, str]) -> str:
     report(f"Pushing {name}")
     try:
-        return docker.push(name)
+        return engine.push(name, variables)
     except ExecutableError as error:
         remedies = [
             cluster.remedy("If you lack the permission to push, get it, and continue", f"image push {name}"),
