@@ -12,13 +12,12 @@ from attrs import frozen
 from aether_infra.errors import CommandError
 from aether_infra.messages.progress import report
 from aether_infra.output.directory import LOCK_FILE, find_cluster_name, read_stack
+from aether_infra.output.stages import BACKEND_FILES, claim_backend, switch_stage
 from aether_infra.provisioning import refusals
 from aether_infra.provisioning.environment import data_directory, is_enabled, read_options
 from aether_infra.provisioning.state_reader import overrides_backend
 from aether_infra.provisioning.terraform import command_line, stream_terraform, terraform
 
-BACKEND_FILES: Final = ("terraform.tfstate", "environment")
-"""The files of the data directory that record the backend and the workspace."""
 VARIABLES: Final = ("TF_CLI_ARGS", "TF_CLI_ARGS_init", "TF_CLI_CONFIG_FILE", "TF_WORKSPACE")
 UNTRACKED_OPTIONS: Final = frozenset({"backend-config", "reconfigure", "upgrade"})
 """Options with which the result of `init` depends on more than the fingerprint covers."""
@@ -49,7 +48,7 @@ class Initialization:
             raise CommandError(f"initializing {self.directory.name} failed:\n{error}")
         self._fingerprint_file.parent.mkdir(parents=True, exist_ok=True)
         self._fingerprint_file.write_text(self._fingerprint(), "utf-8")
-        self._cluster_file.write_text(self._cluster, "utf-8")
+        claim_backend(data_directory(self.directory), self._cluster)
 
     def invalidate(self) -> None:
         """Make the next command run `init`."""
@@ -59,15 +58,9 @@ class Initialization:
     def _cluster(self) -> str:
         return find_cluster_name(read_stack(self.directory))
 
-    @property
-    def _cluster_file(self) -> Path:
-        return data_directory(self.directory) / "aether-cluster"
-
     def leave_other_cluster(self) -> None:
-        """Forget the backend and the workspace if another stage has used this directory."""
-        if self._cluster_file.exists() and self._cluster_file.read_text("utf-8") != self._cluster:
-            for name in BACKEND_FILES:
-                self._cluster_file.with_name(name).unlink(missing_ok=True)
+        """Set the backend and the workspace aside if another stage has used this directory."""
+        switch_stage(data_directory(self.directory), self._cluster)
 
     def _is_current(self) -> bool:
         if any(name in UNTRACKED_OPTIONS for name, _ in read_options("TF_CLI_ARGS_init")):

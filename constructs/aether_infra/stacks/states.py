@@ -1,17 +1,20 @@
 """Connects a newly synthesized stack to the state that its directory has used so far."""
 
 import json
+import os
 from contextlib import suppress
 from copy import deepcopy
 from pathlib import Path
 from typing import Any, Final
 
 from aether_infra.config.state import without_locks
+from aether_infra.errors import OutputError
+from aether_infra.output.directory import find_cluster_name, read_stack
 from aether_infra.output.local_states import redirect_states, restore_paths
+from aether_infra.output.stages import RECORD, switch_stage
 
 STACK_FILE: Final = "cdk.tf.json"
-BACKEND_RECORD: Final = ".terraform/terraform.tfstate"
-"""Where `terraform init` records the backend. Despite its name, it is not a state."""
+BACKEND_RECORD: Final = f".terraform/{RECORD}"
 
 
 def connect_state(new: Path, target: Path) -> None:
@@ -25,6 +28,17 @@ def connect_state(new: Path, target: Path) -> None:
         (new / STACK_FILE).write_bytes(json.dumps(document, indent=2, sort_keys=True).encode())
     with suppress(FileNotFoundError, LookupError, TypeError, ValueError):  # `init` reports a damaged record.
         _forget_outdated_backend(target, document)
+
+
+def enter_stage(new: Path, target: Path) -> None:
+    """Keep the stack in the directory `new` from finding the backend of another cluster in the directory `target`."""
+    data = target / (os.environ.get("TF_DATA_DIR") or ".terraform")
+    if not data.is_dir():
+        return
+    previous = ""
+    with suppress(OutputError):  # The directory has no stack at present.
+        previous = find_cluster_name(read_stack(target))
+    switch_stage(data, find_cluster_name(read_stack(new)), previous=previous)
 
 
 def _forget_outdated_backend(stack: Path, new: dict[str, Any]) -> None:
