@@ -132,7 +132,7 @@ uv := $(shell uv cache dir >/dev/null 2>&1 && echo uv || echo .uv/bin/uv)
 installation := .python-version pyproject.toml constraints.txt
 
 .PHONY: setup
-setup: .venv/installed node_modules/.package-lock.json ## install everything that `make synth` and `make test` need
+setup: .venv/installed node_modules/.bin/terraform-for-cdktf ## install everything that `make synth` and `make test` need
 
 .venv/installed: $(installation) | $(filter .uv/%,$(uv))
 	$(uv) venv --quiet --clear $(@D)
@@ -173,3 +173,8 @@ environments: $(patsubst %,.environments/%/installed,cdktn oldest checkov guest)
 node_modules/.package-lock.json: package.json package-lock.json .npmrc | .venv/installed
 	npm ci
 	touch $@
+
+# Replace npm's link with the launcher of `aether-infra install-cdktf`, which waits for Terraform after an interrupt.
+node_modules/.bin/terraform-for-cdktf: node_modules/.package-lock.json constructs/aether_infra/cli/install_cdktf.py
+	python -c 'from aether_infra.cli.install_cdktf import Path, write_launcher; root = Path.cwd(); \
+		write_launcher(root / "$(@D)/cdktf", node=root / ".venv/bin/node", packages=root)'

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from aether_infra.cli.bundled import ROOT
-from aether_infra.cli.install_cdktf import SCRIPT, write_launcher
+from aether_infra.cli.install_cdktf import write_launcher
 from aether_infra.cli.main import run
 from aether_infra.toolkit.fast_cdktf.nodejs import find_node
 
@@ -115,7 +115,9 @@ def test_the_projects_npm_settings_apply_and_are_not_kept(
 @pytest.mark.emulated
 def test_the_real_cdktf_runs_without_a_writable_home(tmp_path: Path) -> None:
     launcher = tmp_path / "cdktf"
-    write_launcher(launcher, node=Path(shutil.which(find_node())), script=ROOT / SCRIPT)
+    (tmp_path / "node_modules").mkdir()
+    (tmp_path / "node_modules/cdktf-cli").symlink_to(ROOT / "node_modules/cdktf-cli")
+    write_launcher(launcher, node=Path(shutil.which(find_node())), packages=tmp_path)
     home = launcher / "home"  # Not even root can create a directory below a file.
     version = subprocess.check_output([launcher, "--version"], env={"HOME": home}, text=True, timeout=300)
     assert version.startswith("0.21.")

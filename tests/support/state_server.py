@@ -6,6 +6,7 @@ https://gitlab.com/gitlab-org/gitlab/-/blob/master/app/services/terraform/remote
 """
 
 import json
+import select
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -26,6 +27,9 @@ class States:
     is_writable: bool = True
     locks: dict[str, bytes] = field(factory=dict)
     """The description of each lock's holder."""
+    save_seconds: float = 0
+    """How long a write takes. It is lost if the client is gone by then, like an unfinished upload."""
+    is_saving: bool = False
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -46,9 +50,16 @@ class _Handler(BaseHTTPRequestHandler):
             self.reply(403)
         elif parse_qs(self.path.partition("?")[2]).get("ID", [None]) != [holder]:
             self.reply(409)
-        else:
+        elif self.wait_with_client():
             self.states.stored[self.state] = body
             self.reply(200)
+
+    def wait_with_client(self) -> bool:
+        """Let the time for a write pass, and return whether the client is still connected."""
+        self.states.is_saving = True
+        is_closed = select.select([self.connection], [], [], self.states.save_seconds)[0]
+        self.states.is_saving = False
+        return not is_closed
 
     def do_LOCK(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"]))

@@ -5,12 +5,14 @@ import re
 import shutil
 from collections.abc import Iterator, Mapping
 from http.client import HTTPException
+from pathlib import Path
 from typing import Any, Final
 
 import click
 
 from aether_infra.aws.remote.credentials import AwsCredentials
 from aether_infra.azure.remote.preflight import LOGIN_FILES
+from aether_infra.cli.install_cdktf import protects_states
 from aether_infra.cli.options import config_option, enter_project, load_files, load_preflight
 from aether_infra.clouds import CLOUDS
 from aether_infra.config.aether_config import AetherConfig
@@ -65,7 +67,7 @@ def command(files: tuple[str, ...], *, account: bool) -> int:
     a warning, because they can come from sources that doctor does not inspect. The exit code is 1 if anything else is
     missing.
     """
-    results = [check_terraform(), check_node()]
+    results = [check_terraform(), check_node(), *check_clis()]
     try:
         configs = load_files(files)
         enter_project(configs)
@@ -93,6 +95,19 @@ def check_node() -> CheckResult:
     version = read_version(Executable(nodejs.find_node()))
     fix = f"26 or later is needed. {nodejs.advise_on_node()}"
     return require(f"Node.js {version}".strip(), _major_minor(version) >= MIN_NODE, fix)
+
+
+def check_clis() -> Iterator[CheckResult]:
+    """Say what the CLIs of CDKTF and CDK Terrain risk, unless `install-cdktf` has installed them."""
+    risks = (
+        "an interrupt can lose resources from the state and leave it locked, and after a change of the backend, its "
+        "advice to migrate can overwrite another stage's state"
+    )
+    remedy = "Deploy with aether-infra deploy"
+    if os.name != "nt":
+        remedy += ", or run aether-infra install-cdktf and use that cdktf"
+    for path in filter(None, map(shutil.which, ("cdktf", "cdktn"))):
+        yield recommend(path, protects_states(Path(path)), f"with this CLI, {risks}. {remedy}")
 
 
 def _major_minor(version: str) -> tuple[int, ...]:

@@ -2,6 +2,7 @@
 
 `npm install --global cdktf-cli` cannot replace this. It ignores the override in our `package.json`, so it needs a C++
 compiler after Node.js 22. In a virtual environment, npm's global directory is not on the PATH either.
+Our launcher also keeps cdktf from losing a state, as `provisioning/cdktf_launcher.py` explains.
 """
 
 import os
@@ -10,6 +11,7 @@ import shutil
 import subprocess
 import sys
 import sysconfig
+from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
@@ -41,8 +43,10 @@ POSIX_LAUNCHER: Final = """\
 # {marker}
 node={node}
 script={script}
-if [ ! -x "$node" ] || [ ! -f "$script" ]; then
-    echo "error: cdktf or its Node.js has moved. Run: aether-infra install-cdktf" >&2
+python={python}
+wrapper={wrapper}
+if [ ! -x "$node" ] || [ ! -f "$script" ] || [ ! -x "$python" ] || [ ! -x "$wrapper" ]; then
+    echo "error: cdktf, its Node.js or its Python has moved. Run: aether-infra install-cdktf" >&2
     exit 1
 fi
 # cdktf crashes if it cannot create its plugin cache or the id for its telemetry, as in many CI containers.
@@ -51,7 +55,21 @@ if [ ! -d "$HOME" ] || [ ! -w "$HOME" ]; then
     [ -n "$TF_PLUGIN_CACHE_DIR" ] || export CDKTF_DISABLE_PLUGIN_CACHE_ENV=true
 fi
 export PATH="$PATH":{scripts}
-exec "$node" "$script" "$@"
+case $1 in
+synth | --version) exec "$node" "$script" "$@" ;; # These use no state.
+esac
+exec "$python" -P -m {module} "$wrapper" "$node" "$script" "$@"
+"""
+LAUNCHER_MODULE: Final = "aether_infra.provisioning.cdktf_launcher"
+WRAPPER: Final = "node_modules/.bin/terraform-for-cdktf"
+TERRAFORM_WRAPPER: Final = """\
+#!/bin/sh
+# {marker}
+export TERRAFORM_BINARY_NAME="$AETHER_INFRA_TERRAFORM"
+case $1 in
+init | plan | apply | destroy) exec {python} -P -m aether_infra.provisioning.cdktf_terraform "$@" ;;
+esac
+exec "$TERRAFORM_BINARY_NAME" "$@"
 """
 WINDOWS_LAUNCHER: Final = """\
 @echo off
@@ -85,7 +103,7 @@ def command(bin_dir: Path | None) -> None:
     node = Path(Executable(find_node(), advise_on_node()).find()).absolute()
     check_destination(launcher, packages)
     download(packages, node=node, npm=npm)
-    write_launcher(launcher, node=node, script=packages / SCRIPT)
+    write_launcher(launcher, node=node, packages=packages)
     report(f"Installed {launcher}")
     found = shutil.which("cdktf")
     if not found or not launcher.samefile(found):
@@ -151,14 +169,33 @@ def find_project_settings() -> Path | None:
     return settings if settings.is_file() else None
 
 
-def write_launcher(launcher: Path, *, node: Path, script: Path) -> None:
-    """Write the executable that runs cdktf with a specific Node.js."""
-    paths = {"node": str(node), "script": str(script), "scripts": sysconfig.get_path("scripts")}
+def write_launcher(launcher: Path, *, node: Path, packages: Path) -> None:
+    """Write the executable that runs the cdktf in the directory `packages` with a specific Node.js."""
+    paths = {
+        "node": str(node),
+        "script": str(packages / SCRIPT),
+        "scripts": sysconfig.get_path("scripts"),
+        "python": sys.executable,
+        "wrapper": str(packages / WRAPPER),
+    }
     if os.name == "nt":
-        content = WINDOWS_LAUNCHER.format(marker=MARKER, **paths).replace("\n", "\r\n").encode("oem")
-    else:
-        quoted = {name: shlex.quote(path) for name, path in paths.items()}
-        content = os.fsencode(POSIX_LAUNCHER.format(marker=MARKER, **quoted))
-    launcher.parent.mkdir(parents=True, exist_ok=True)
-    launcher.write_bytes(content)
-    launcher.chmod(0o755)
+        text = WINDOWS_LAUNCHER.format(marker=MARKER, **paths)
+        _write_executable(launcher, text.replace("\n", "\r\n").encode("oem"))
+        return
+    quoted = {name: shlex.quote(path) for name, path in paths.items()}
+    for path, template in ((packages / WRAPPER, TERRAFORM_WRAPPER), (launcher, POSIX_LAUNCHER)):
+        _write_executable(path, os.fsencode(template.format(marker=MARKER, module=LAUNCHER_MODULE, **quoted)))
+
+
+def _write_executable(path: Path, content: bytes) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.unlink(missing_ok=True)  # In a checkout, npm has created a link to the script of cdktf.
+    path.write_bytes(content)
+    path.chmod(0o755)
+
+
+def protects_states(executable: Path) -> bool:
+    """Check whether a CLI is a launcher of ours that waits for Terraform."""
+    with suppress(OSError), executable.open("rb") as file:
+        return LAUNCHER_MODULE.encode() in file.read(65536)
+    return False

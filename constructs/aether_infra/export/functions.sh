@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# The functions of apply.sh and destroy.sh. Those that they call take the directory of a module first.
+# The functions of the other scripts. Those that they call take the directory of a module first.
 terraform=${TERRAFORM_BINARY_NAME:-terraform}
 export TF_VAR_aether_tfvars_passed=true
 
@@ -47,16 +47,14 @@ lift_guards() {
     cp "$1/files/lift-guards.tf" "$1/unprotected_override.tf"
 }
 
-# Run `apply` or `destroy`. The Kubernetes provider ignores an interrupt while it waits for pods, and after a second one
-# Terraform exits while it writes the state, which can leave a local one empty. So Terraform runs in a session of its
-# own, where it gets only the first signal. Later ones end its providers, which it handles like any failed operation.
+# Run `apply` or `destroy`. A hangup or a broken pipe would kill Terraform, and after a second interrupt it exits without
+# saving the state. So it runs in a session of its own, where it gets only the first signal. Later ones end its providers,
+# because that of Kubernetes ignores an interrupt while it waits for pods. Terraform handles that like any failed operation.
 run_terraform() {
     directory=$1
     shift
     set -- "$terraform" -chdir="$directory" "$@"
-    if ! grep -q hashicorp/kubernetes "$directory/versions.tf" || ! command -v pgrep >/dev/null; then
-        "$@" # The other providers stop when asked, and their credential helpers may need the terminal.
-    elif command -v setsid >/dev/null; then
+    if command -v setsid >/dev/null; then
         relay_signals setsid "$@"
     else # macOS
         relay_signals perl -MPOSIX -e 'setsid; exec @ARGV or die $!' "$@"
@@ -64,27 +62,45 @@ run_terraform() {
 }
 
 relay_signals() {
+    pipes=$(mktemp -d)
+    mkfifo "$pipes/output" "$pipes/errors"
+    pid=
     interrupted=
-    { "$@" <&3 & } 3<&0 # A background command would otherwise not get the answer to its prompt.
-    pid=$!
-    trap 'stop_terraform || true' INT TERM
+    trap 'stop_terraform || true' INT QUIT TERM
     trap '[ "$interrupted" ] || stop_terraform || true' HUP # A terminal that closes can send several.
+    trap '' PIPE
+    relay_output "$pipes/output" &
+    relay_output "$pipes/errors" >&2 &
+    # A background command would otherwise not get the answer to its prompt.
+    { "$@" <&3 & } 3<&0 >"$pipes/output" 2>"$pipes/errors"
+    pid=$!
+    [ -z "$interrupted" ] || kill "$pid" # It has only just started.
     status=0
     wait "$pid" || status=$?
+    until wait; do :; done # A signal ends the wait early.
+    rm -r "$pipes"
     if [ "$interrupted" ]; then
-        while kill -0 "$pid" 2>/dev/null; do wait "$pid" || true; done
+        echo "error: interrupted. To continue, run the script again" >&2 || true
         exit 130
     fi
-    trap 'exit 130' HUP INT TERM
+    trap 'exit 130' HUP INT QUIT TERM
+    trap - PIPE
     return "$status"
 }
 
+# Copy a pipe to standard output, and keep reading it if the terminal or a program such as `tee` is gone.
+relay_output() {
+    trap '' HUP INT QUIT TERM
+    { cat 2>/dev/null || cat >/dev/null; } <"$1"
+}
+
 stop_terraform() {
-    if [ "$interrupted" ]; then
-        for provider in $(pgrep -g "$pid" -f 'terraform-provider-[^/ ]*$'); do kill "$provider"; done
-    else
+    if [ -z "$interrupted" ]; then
         interrupted=yes
-        kill -s INT -- "-$pid" # The whole group, as a terminal would do, because Terraform may have a wrapper.
-        echo "Press Ctrl-C again to stop waiting. The state is saved, without objects that are still being created." >&2
+        [ -z "$pid" ] || kill -s INT -- "-$pid" # The whole group, as a terminal would do, because Terraform may have a wrapper.
+        echo "stopping: waiting until Terraform has saved and unlocked the state" >&2
+        echo "Another Ctrl-C aborts the running operations, but a resource that is being created would be missing from the state." >&2
+    else
+        for provider in $(pgrep -g "$pid" -f 'terraform-provider-[^/ ]*$'); do kill "$provider"; done
     fi
 }

@@ -5,18 +5,21 @@ set -eu
 source=${1:?"usage: $0 IMAGE [TAG]"}
 tag=${2:-$(date -u +%Y%m%d-%H%M%S)}
 cd "$(dirname "$0")"
-terraform=${TERRAFORM_BINARY_NAME:-terraform}
+. ./functions.sh
+if ! command -v docker >/dev/null && command -v podman >/dev/null; then
+    docker() { podman "$@"; }
+fi
 
 "$terraform" init -input=false -upgrade >&2
 # Test with -json, because -raw succeeds with a warning before the first apply.
 if ! "$terraform" output -json registry_url >/dev/null 2>&1; then
-    "$terraform" apply -var-file=aether.tfvars -target='REGISTRY' >&2 # create only the registry
+    run_terraform . apply -var-file=aether.tfvars -target='REGISTRY' >&2 # create only the registry
 fi
 registry=$("$terraform" output -raw registry_url)
 host=${registry%%/*}
 {
     LOGIN
-} >&2
+} >&2 || echo "The login failed, as it does with some credential helpers. Trying the push anyway." >&2
 docker tag "$source" "$registry:$tag"
 docker push "$registry:$tag" >&2
 echo "$registry:$tag"

@@ -73,5 +73,5 @@ def _archive(stack: TerraformStack, cluster: str) -> Path:
     # Terraform accepts only the next serial, so this fails if someone has changed the state meanwhile.
     empty = state | {"serial": state["serial"] + 1, "outputs": {}, "resources": [], "check_results": None}
     with private_file(json.dumps(empty)) as path:
-        stack.run("state", "push", path)
+        stack.edit_state("state", "push", path)
     return archive

@@ -20,9 +20,9 @@ from contextlib import suppress
 from pathlib import Path
 from queue import Empty, SimpleQueue
 from threading import Thread
-from typing import Final
+from typing import Any, Final
 
-from attrs import define
+from attrs import define, field
 
 from aether_infra.messages.progress import report
 from aether_infra.output.directory import check_saved, stack_directory
@@ -34,7 +34,10 @@ GRACE_SECONDS = 5.0
 """How long running operations get to finish. GitHub Actions kills a canceled job after 10 s."""
 PROVIDER: Final = re.compile(r"terraform-provider-[^/\s]+$")
 SIGNALS_TO_ABORT: Final = 2
-SIGNALS_TO_KILL: Final = 3
+REPEAT_SECONDS: Final = 0.2
+"""A signal that follows another one sooner is a copy of it."""
+WAITING: Final = "stopping: waiting until Terraform has saved and unlocked the state"
+STOP_SIGNALS: Final = ("SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT")
 
 
 def terraform() -> Executable:
@@ -52,6 +55,27 @@ def run_terraform(directory: Path, *arguments: str, **environment: str) -> str:
         .bind(**environment)
         .run("", f"-chdir={directory}", *arguments)
     )
+
+
+def finish_terraform(directory: Path, *arguments: str) -> None:
+    """Run a short command that writes a state, such as `state rm`. It never gets a signal, which could kill it.
+
+    Raises:
+        AccessError: Terraform has failed.
+        KeyboardInterrupt: a signal arrived, and Terraform has ended.
+    """
+    signals = SignalCounter()
+
+    def defer(number: int) -> None:
+        signals.receive(number)
+        with suppress(OSError):
+            report(WAITING)
+
+    executable = terraform().bind(TF_DATA_DIR=str(data_directory(directory)))
+    with handle_signals(defer, *STOP_SIGNALS):
+        executable.run("", f"-chdir={directory}", *arguments, is_detached=True)
+    if signals.count:
+        raise KeyboardInterrupt
 
 
 def command_line(directory: Path) -> str:
@@ -103,7 +127,7 @@ def stream_terraform(
     executable = terraform().bind(TF_DATA_DIR=str(data_directory(directory))).bind(**(environment or {}))
     shutdown = Shutdown(list_at_risk)
     with (
-        handle_signals(shutdown.receive, "SIGINT", "SIGTERM", "SIGHUP"),
+        handle_signals(shutdown.signals.receive, *STOP_SIGNALS),
         subprocess.Popen(  # noqa: S603 - the operator's own Terraform
             [executable.find(), f"-chdir={directory}", *arguments],
             env=child_environment(executable.environment),
@@ -122,7 +146,7 @@ def stream_terraform(
             shutdown.is_requested |= should_stop()
             with suppress(OSError):
                 shutdown.advance(process)
-    if shutdown.signals:
+    if shutdown.signals.count:
         raise KeyboardInterrupt
     return process.returncode == 0
 
@@ -150,56 +174,81 @@ def _poll_lines(output: Iterable[str]) -> Iterator[str]:
 
 
 @define
+class SignalCounter:
+    """Counts how often the user has asked a command to stop."""
+
+    count: int = 0
+    _last: float = 0.0
+
+    def receive(self, number: int) -> None:
+        """Count a signal, unless it repeats a request.
+
+        A terminal that closes can send several hangups. A parent such as `npx` or `timeout` passes on a signal that
+        the whole process group has received.
+        """
+        is_hangup = number == getattr(signal, "SIGHUP", None)
+        if not self.count or not (is_hangup or time.monotonic() - self._last < REPEAT_SECONDS):
+            self.count += 1
+            self._last = time.monotonic()
+
+
+@define
 class Shutdown:
     """The reaction to the signals that arrive during one run of Terraform."""
 
-    list_at_risk: Callable[[], Sequence[str]]
-    """Names the resources that are being created, and that no later command could find if that were aborted."""
-    signals: int = 0
+    list_at_risk: Callable[[], Sequence[str]] | None
+    """Names the resources that are being created, and that no later command could find if that were aborted. If they
+    are unknown, only a second signal aborts the running operations."""
+    signals: SignalCounter = field(factory=SignalCounter)
     is_requested: bool = False
     """Whether the command itself wants Terraform to stop."""
     has_aborted: bool = False
     """Whether the providers were terminated. Terraform's errors then say nothing about the cluster."""
     _deadline: float | None = None
-    _has_explained: bool = False
+    _reported: set[str] = field(factory=set)
 
-    def receive(self, number: int) -> None:
-        """Count a signal. A terminal that closes can send several hangups, which are one request."""
-        if not (self.signals and number == getattr(signal, "SIGHUP", None)):
-            self.signals += 1
-
-    def advance(self, terraform: subprocess.Popen[str]) -> None:
+    def advance(self, terraform: subprocess.Popen[Any]) -> None:
         """Take the step that is due. Terraform leads its own process group, so no signal reaches it directly."""
         # On Windows, only the console can interrupt it.
-        if sys.platform == "win32" or not (self.signals or self.is_requested):
+        if sys.platform == "win32" or not (self.signals.count or self.is_requested):
             return
         if self._deadline is None:
             self._deadline = time.monotonic() + GRACE_SECONDS
             terraform.send_signal(signal.SIGINT)
-            report("stopping Terraform")
-        elif self.signals >= SIGNALS_TO_KILL:
-            with suppress(ProcessLookupError, PermissionError):
-                os.killpg(terraform.pid, signal.SIGKILL)
-        elif self.signals >= SIGNALS_TO_ABORT:
+            report(WAITING)
+        elif self.signals.count >= SIGNALS_TO_ABORT:
             self._abort(terraform)
+            if self.signals.count > SIGNALS_TO_ABORT:
+                kill = f"kill -s KILL -- -{terraform.pid}"
+                self._report_once(
+                    "kill", f"still waiting. To give up, and lose the unsaved state, run: {kill}"
+                )
         elif time.monotonic() >= self._deadline:
             self._abort_unless_at_risk(terraform)
 
-    def _abort_unless_at_risk(self, terraform: subprocess.Popen[str]) -> None:
-        if not (at_risk := ", ".join(self.list_at_risk())):
+    def _abort_unless_at_risk(self, terraform: subprocess.Popen[Any]) -> None:
+        if self.list_at_risk is None:
+            risk = "a resource that is being created would be missing from the state"
+            self._report_once("risk", f"still waiting. Ctrl-C aborts the running operations, but {risk}")
+        elif at_risk := ", ".join(self.list_at_risk()):
+            text = f"waiting for {at_risk}, which would be missing from the state. Ctrl-C stops anyway"
+            self._report_once("risk", text)
+        else:
             self._abort(terraform)
-        elif not self._has_explained:
-            self._has_explained = True
-            report(f"waiting for {at_risk}, which would be missing from the state. Ctrl-C stops anyway")
 
-    def _abort(self, terraform: subprocess.Popen[str]) -> None:
+    def _abort(self, terraform: subprocess.Popen[Any]) -> None:
         import psutil  # noqa: PLC0415 - offline commands start faster
 
-        is_first = not self.has_aborted
         self.has_aborted = True
         for process in psutil.process_iter():
             with suppress(psutil.Error, ProcessLookupError, PermissionError):
                 if os.getpgid(process.pid) == terraform.pid and PROVIDER.search(" ".join(process.cmdline())):
                     process.kill()
-        if is_first and (at_risk := ", ".join(self.list_at_risk())):
-            report(f"warning: if {at_risk} was created, it is not in the state. Delete it, or import it")
+        if self.list_at_risk and (at_risk := ", ".join(self.list_at_risk())):
+            text = f"warning: if {at_risk} was created, it is not in the state. Delete it, or import it"
+            self._report_once("aborted", text)
+
+    def _report_once(self, topic: str, text: str) -> None:
+        if topic not in self._reported:
+            self._reported.add(topic)
+            report(text)

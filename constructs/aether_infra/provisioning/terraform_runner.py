@@ -33,6 +33,7 @@ from aether_infra.provisioning.state_reader import (
 from aether_infra.provisioning.terraform import (
     command_line,
     find_json,
+    finish_terraform,
     run_terraform,
     stream_terraform,
 )
@@ -160,8 +161,13 @@ class TerraformStack:
             yield lambda: None
 
     def run(self, *arguments: str) -> str:
-        """Run a short Terraform command, and return its output."""
+        """Run a short Terraform command that only reads, and return its output."""
         return run_terraform(self.directory, *arguments)
+
+    def edit_state(self, *arguments: str) -> None:
+        """Run a Terraform command that locks and writes the state. An interrupt waits until it has ended."""
+        with self._changing_state():
+            finish_terraform(self.directory, *arguments)
 
     def init(self) -> None:
         """Prepare the directory and a local state for Terraform."""
@@ -199,13 +205,11 @@ class TerraformStack:
 
     def forget(self, *addresses: str) -> None:
         """Remove resources from the state without deleting them."""
-        with self._changing_state():
-            self.run("state", "rm", *addresses)
+        self.edit_state("state", "rm", *addresses)
 
     def untaint(self, address: str) -> None:
         """Keep a resource whose creation has failed, instead of replacing it."""
-        with self._changing_state():
-            self.run("untaint", address)
+        self.edit_state("untaint", address)
 
     def plan(self, *options: str) -> Plan:
         """Create and save a plan. If `cloud.protect` blocks it, it is returned with `errored` set.

@@ -136,8 +136,9 @@ class Executable:
         stdin: str = "",
         timeout: float | None = TIMEOUT_SECONDS,
         accept: str = "",
+        is_detached: bool = False,
     ) -> str:
-        """Run a command and return its standard output.
+        """Run a command and return its standard output. If it is detached, the terminal's signals do not reach it.
 
         Raises:
             AccessError: it timed out, or it failed and its output does not start with `accept`.
@@ -153,6 +154,7 @@ class Executable:
                     capture_output=True,
                     check=False,
                     timeout=timeout,
+                    start_new_session=is_detached,
                 )
         except subprocess.TimeoutExpired as error:
             cause = _find_cause(error.stderr or b"")

@@ -44,6 +44,11 @@ nat = "single"
 flow_logs = false
 allowed_cidrs = []
 """
+STAGES = """
+cluster.name = "shop-${env:STAGE}"
+cloud.state = { backend = "s3", bucket = "states", region = "us-east-1", use_path_style = true }
+cloud.aws = { availability_zones = 2, nat = "single", flow_logs = false, alarms = false }
+"""
 ROLLOUT_CALLS = {"ecs:CreateService", "ec2:RunInstances", "lambda:Invoke", "ssm:CreateAssociation"}
 
 
@@ -277,6 +282,28 @@ def test_cdktf_alone_creates_and_deletes_a_cluster(computer: Computer, project: 
     for command in read_commands(README, "cdktf destroy").splitlines():
         project.run(f"{command} --auto-approve")
     assert (list_resources(), count_vpcs(aws, "us-east-2")) == ([], 0)
+
+
+@pytest.mark.weekly
+def test_two_stages_take_turns_with_cdktf_alone(project: Project, aws: str) -> None:
+    s3 = connect_to_aws("s3", aws, "us-east-1")
+    s3.create_bucket(Bucket="states")
+    project.run("aether-infra init --cloud aws --name shop --yes")
+    (project.directory / "aether.toml").write_text(STAGES, "utf-8")
+
+    def read_state(stage: str) -> str:
+        return s3.get_object(Bucket="states", Key=f"aether/shop-{stage}/aws.tfstate")["Body"].read().decode()
+
+    for turn, stage in enumerate(["staging", "prod"] * 2):
+        project.environment["STAGE"] = stage
+        other = "prod" if stage == "staging" else "staging"
+        before = read_state(other) if turn else ""
+        output = project.run("cdktf deploy aws --auto-approve --no-color")
+        assert ("0 added, 0 changed, 0 destroyed" in output) == (turn > 1)
+        assert f"shop-{stage}" in read_state(stage)
+        assert f"shop-{other}" not in read_state(stage)
+        assert not turn or read_state(other) == before
+    assert count_vpcs(aws) == 2
 
 
 @pytest.mark.weekly

@@ -2,6 +2,7 @@
 
 import json
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -11,6 +12,7 @@ from typing import Any
 
 import pytest
 from doc_pages import ROOT, blocks
+from interrupted_stack import COMMANDS, http_backend, write_project
 from real_terraform import TIMEOUT_SECONDS, terraform
 from state_server import States, serve_states
 
@@ -33,9 +35,9 @@ def states(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[States]:
         yield server
 
 
-def synthesize(state: str = "", output: str = "cdktf.out") -> list[Path]:
+def synthesize(state: str = "", output: str = "cdktf.out", *, cluster: str = "shop") -> list[Path]:
     """Synthesize both stacks, and replace their resources with one that the workload copies from the other's state."""
-    synth.synthesize([load_config_text(CLUSTER + state)], output)
+    synth.synthesize([load_config_text(CLUSTER.replace("shop", cluster) + state)], output)
     directories = [Path(output, "stacks", name) for name in STACKS]
     for directory in directories:
         full = json.loads((directory / "cdk.tf.json").read_bytes())
@@ -45,7 +47,7 @@ def synthesize(state: str = "", output: str = "cdktf.out") -> list[Path]:
             "//": full["//"],
             "terraform": {"backend": full["terraform"]["backend"]},
             "resource": {"terraform_data": {"only": {"input": value}}},
-            "output": {"id": {"value": "${terraform_data.only.id}"}},
+            "output": {"id": {"value": "${terraform_data.only.id}"}, "cluster_name": {"value": cluster}},
         }
         if source:
             small["data"] = {"terraform_remote_state": source}
@@ -101,6 +103,38 @@ def test_another_address_still_needs_a_migration(states: States) -> None:
     apply(synthesize(f'{table}old"')[0])
     with pytest.raises(AssertionError, match="Backend configuration changed"):
         apply(synthesize(f'{table}new"')[0])
+
+
+def test_stages_take_turns_and_each_migrates_its_own_state(states: States) -> None:
+    for stage in ("prod", "staging"):
+        assert "1 added" in apply(synthesize(cluster=stage)[0])
+    local = {each.name: each.read_bytes() for each in Path().glob("*.tfstate")}
+    assert len(local) == 2
+    stack, _ = synthesize(f'[cloud.state]\nbackend = "http"\naddress = "{states.url}/prod"', cluster="prod")
+    terraform(stack, "init", "-migrate-state", "-force-copy")
+    assert json.loads(states.stored["/prod"])["outputs"]["cluster_name"]["value"] == "prod"
+    assert "0 added" in apply(synthesize(cluster="staging")[0])
+    assert {name: Path(name).read_bytes() for name in local} == local
+
+
+@pytest.mark.weekly
+def test_cdktf_never_advises_a_migration_between_stages_of_one_name(states: States) -> None:
+    def deploy(stage: str) -> subprocess.CompletedProcess[str]:
+        stack = {"terraform": http_backend(states, stage), "resource": {"terraform_data": {stage: {}}}}
+        write_project(Path(), {"shop": stack})
+        command = COMMANDS["cdktf deploy"]
+        return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, check=False)
+
+    assert deploy("staging").returncode == 0
+    refused = deploy("prod")
+    assert (refused.returncode, "migrat" in refused.stdout + refused.stderr) == (1, False)
+    reconfigure, read = map(shlex.split, re.findall(r"  \$ (.*)", refused.stdout))
+    assert "init -migrate-state" in subprocess.check_output(read, text=True, timeout=TIMEOUT_SECONDS)
+    subprocess.run(reconfigure, check=True, timeout=TIMEOUT_SECONDS)
+    for stage in ("prod", "staging"):  # Now that both have a state, no further step is needed.
+        assert deploy(stage).returncode == 0
+    for stage in ("prod", "staging"):
+        assert [each["name"] for each in json.loads(states.stored[f"/{stage}"])["resources"]] == [stage]
 
 
 def test_cdktf_and_the_cli_take_turns_with_one_local_state() -> None:
