@@ -6,8 +6,8 @@ from pathlib import Path
 from aether_infra import provisioning
 
 REFUSING_ERRORS = {"BlockedError", "Remedy", "UsageError", "WrongClusterError"}
-EXEMPT = {"refusals.py", "team_stacks.py"}
-"""Only other commands read a team's own stacks."""
+EXEMPT = {"cdktf_terraform.py", "refusals.py", "team_stacks.py"}
+"""Only other commands read a team's own stacks. `test_state_locations.py` follows the remedies of `cdktf deploy`."""
 
 
 def test_refusals_are_created_in_one_module() -> None:

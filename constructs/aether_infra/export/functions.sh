@@ -7,7 +7,7 @@ restore_guards() {
     rm -f "$1/unprotected_override.tf" "$1/unprotected.tf"
 }
 trap 'restore_guards .; restore_guards workload' EXIT
-trap 'exit 130' HUP INT TERM
+trap 'exit 130' HUP INT QUIT TERM
 
 initialize() {
     restore_guards "$1"

@@ -290,6 +290,8 @@ def test_two_stages_take_turns_with_cdktf_alone(project: Project, aws: str) -> N
     s3.create_bucket(Bucket="states")
     project.run("aether-infra init --cloud aws --name shop --yes")
     (project.directory / "aether.toml").write_text(STAGES, "utf-8")
+    # One resource that has the cluster's name shows whose state it is.
+    project.environment["TF_CLI_ARGS_apply"] = "-target=aws_ecs_cluster.nodes_BBE83504"
 
     def read_state(stage: str) -> str:
         return s3.get_object(Bucket="states", Key=f"aether/shop-{stage}/aws.tfstate")["Body"].read().decode()
@@ -303,7 +305,7 @@ def test_two_stages_take_turns_with_cdktf_alone(project: Project, aws: str) -> N
         assert f"shop-{stage}" in read_state(stage)
         assert f"shop-{other}" not in read_state(stage)
         assert not turn or read_state(other) == before
-    assert count_vpcs(aws) == 2
+    assert len(connect_to_aws("ecs", aws).list_clusters()["clusterArns"]) == 2
 
 
 @pytest.mark.weekly
