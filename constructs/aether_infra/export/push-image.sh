@@ -2,7 +2,7 @@
 # Push a local image to the cluster's registry, and print its new name.
 # Usage: ./push-image.sh IMAGE [TAG]
 set -eu
-source=${1:?"usage: $0 IMAGE [TAG]"}
+image=${1:?"usage: $0 IMAGE [TAG]"}
 tag=${2:-$(date -u +%Y%m%d-%H%M%S)}
 cd "$(dirname "$0")"
 . ./functions.sh
@@ -20,6 +20,6 @@ host=${registry%%/*}
 {
     LOGIN
 } >&2 || echo "The login failed, as it does with some credential helpers. Trying the push anyway." >&2
-docker tag "$source" "$registry:$tag"
+docker tag "$image" "$registry:$tag"
 docker push "$registry:$tag" >&2
 echo "$registry:$tag"
