@@ -54,10 +54,12 @@ run_terraform() {
     directory=$1
     shift
     set -- "$terraform" -chdir="$directory" "$@"
-    if command -v setsid >/dev/null; then
+    if command -v perl >/dev/null; then
+        # A background command starts with SIGINT ignored, so Terraform would miss one that arrives while it loads.
+        # shellcheck disable=SC2016 # The variables are Perl's.
+        relay_signals perl -MPOSIX -e '$SIG{INT} = "DEFAULT"; setsid; exec @ARGV or die $!' "$@"
+    else # Alpine
         relay_signals setsid "$@"
-    else # macOS
-        relay_signals perl -MPOSIX -e 'setsid; exec @ARGV or die $!' "$@"
     fi
 }
 
@@ -97,7 +99,8 @@ relay_output() {
 stop_terraform() {
     if [ -z "$interrupted" ]; then
         interrupted=yes
-        [ -z "$pid" ] || kill -s INT -- "-$pid" # The whole group, as a terminal would do, because Terraform may have a wrapper.
+        # The whole group, as a terminal would do, because Terraform may have a wrapper. Without a group, it has not started.
+        [ -z "$pid" ] || kill -s INT -- "-$pid" 2>/dev/null || kill "$pid"
         echo "stopping: waiting until Terraform has saved and unlocked the state" >&2
         echo "Another Ctrl-C aborts the running operations, but a resource that is being created would be missing from the state." >&2
     else
