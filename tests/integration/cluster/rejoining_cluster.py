@@ -9,6 +9,7 @@ A step passes once every slot serves every application, and the voters are exact
 import argparse
 import itertools
 import os
+import random
 import re
 import shutil
 import signal
@@ -16,13 +17,14 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any
 
 import local_cluster
 import stacks
+import urllib3
 from local_cluster import OPERATOR_KEY, WORK, Node, containers, log
 from rejoining_traffic import Readers, Writer
 
@@ -31,7 +33,6 @@ from aether_infra.runtime.bundle import pack_bundle
 API = "/api/v1"
 NOTICE_SECONDS = 30
 """After this time, the load balancer's checks have noticed a dead node."""
-MAX_KILLS_UNTIL_STALL = 30
 
 
 def get_health(node: Node, path: str) -> tuple[int, Any]:
@@ -215,6 +216,18 @@ class RejoiningCluster(local_cluster.Cluster):
             self.wait_until_healthy(f"the frozen leader {node.id} restarted")
         self.wait_for_load_balancer()
 
+    def freeze_supervisor(self) -> None:
+        """The loader must end the container. Aether keeps running meanwhile, so it fails requests only then."""
+        node = self.find_follower()
+        container = node.containers[0]
+        processes = containers.processes(container.process.pid)
+        (supervisor,) = (each for each in processes if b"supervisor.Main" in Path(f"/proc/{each}/cmdline").read_bytes())
+        with self.sparing(node):
+            node.is_planned = True
+            os.kill(supervisor, signal.SIGSTOP)
+            self.wait_for(f"{node.id} has a new container", lambda: node.containers[0] is not container)
+            self.wait_until_healthy(f"the frozen supervisor of {node.id} replaced")
+
     @contextmanager
     def stopped(self, *nodes: Node) -> Iterator[None]:
         """Kill some containers, and let the platform replace them after the block."""
@@ -291,20 +304,42 @@ class RejoiningCluster(local_cluster.Cluster):
             pass
         self.recover("all nodes but one killed")
 
+    def collide(self) -> None:
+        """With the repairs, equal writes on a bare quorum must not keep the missing node from returning."""
+        node = self.find_follower()
+        with self.sparing(node):
+            with self.stopped(node):
+                self.send_equal_writes([each for each in self.nodes if each is not node])
+            self.wait_until_healthy("equal writes")
+        pending = [each.get(f"{API}/metrics/comprehensive")[1]["consensus"] for each in self.nodes]
+        assert max(each["oldestPendingBatchAgeMs"] for each in pending) < 10_000, pending
+
     def stall(self) -> None:
-        """Kill the leader until the consensus stalls, as it does without the repairs. The nodes must end that."""
-        for turn in range(MAX_KILLS_UNTIL_STALL):
-            node = self.find_leader()
-            others = [each for each in self.nodes if each is not node]
-            ids = list(map(read_id, others))
-            self.kill_containers({node: 1})
-            self.recover(f"kill {turn + 1} of the leader {node.id}")
-            if list(map(read_id, others)) != ids:
-                assert any(
-                    b"restarting the node: writes are failing" in each.log.read_bytes() for each in others
-                )
-                return
-        raise SystemExit("FAILED: the consensus has not stalled")
+        """Without the repairs, equal writes stall the consensus. The nodes must report that, and end it."""
+        node = self.find_follower()
+        others = [each for each in self.nodes if each is not node]
+        ids = set(map(read_id, others))
+        with self.stopped(node):
+            self.send_equal_writes(others)
+            alert = "aether_infra_writes_failing 1"
+            self.wait_for("the stall is reported", lambda: any(alert in each.metrics() for each in others))
+        self.wait_for("a node has restarted", lambda: ids != set(map(read_id, others)))
+        assert any(b"restarting the node: writes are failing" in each.log.read_bytes() for each in others)
+        self.recover("a stall")
+
+    def send_equal_writes(self, nodes: Sequence[Node]) -> None:
+        """Delete the same keys on several nodes at almost the same time, as in an election."""
+        delays = random.Random(0)  # noqa: S311 - a seeded test
+
+        def delete(node: Node, key: int, delay: float) -> None:
+            time.sleep(delay)
+            url = f"http://{node.address}:{node.settings['MANAGEMENT_PORT']}{API}/config/test.{key}"
+            with suppress(urllib3.exceptions.HTTPError):
+                urllib3.request("DELETE", url, headers={"X-API-Key": OPERATOR_KEY}, timeout=2, retries=False)
+
+        ends_at = time.monotonic() + 45
+        for key in itertools.takewhile(lambda _: time.monotonic() < ends_at, itertools.count()):
+            list(self.pool.map(delete, nodes, itertools.repeat(key), [0.06 * delays.random() for _ in nodes]))
 
     def restart_without_last(self) -> None:
         """The other slots must form a cluster, which the last one then joins."""

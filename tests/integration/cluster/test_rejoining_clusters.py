@@ -62,11 +62,11 @@ def scenario(subtests, releases, write):
 
 
 def test_every_killed_node_votes_again_and_no_other_notices(scenario):
-    scenario("kill_leader=30", "kill_follower=10", "status")
+    scenario("kill_leader=30", "kill_follower=10", "collide", "status")
 
 
 def test_a_node_returns_with_an_empty_volume_and_after_it_has_frozen(scenario):
-    scenario("empty", "freeze", "status")
+    scenario("empty", "freeze", "freeze_supervisor", "status")
 
 
 def test_rolling_updates_fail_no_request(scenario):
@@ -76,7 +76,7 @@ def test_rolling_updates_fail_no_request(scenario):
 def test_a_cluster_grows_to_five_nodes_and_shrinks_again(scenario, write):
     three, five = write("three"), write("five", "--nodes=5")
     retiring = write("retiring", "--nodes=5", "--retiring_nodes=2")
-    steps = [f"roll={five}", "restart_without_last", "roll", f"roll={retiring}", f"roll={three}", "delete=2"]
+    steps = [f"roll={five}", "restart_without_last", f"roll={retiring}", f"roll={three}", "delete=2"]
     scenario(*steps, "status", stack=three)
 
 

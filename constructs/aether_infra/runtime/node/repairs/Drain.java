@@ -38,7 +38,8 @@ final class Drain implements Repair {
     /// Each instance follows one connection to the application port. Only that connection's event loop uses it.
     public static final class Hooks extends ChannelOutboundHandlerAdapter {
         private static final String DIRECTORY = System.getProperty("aether-infra.drain", "/tmp");
-        private static final int APPLICATION_PORT = Integer.parseInt(System.getenv().getOrDefault("AETHER_INFRA_APPLICATION_PORT", "0"));
+        private static final int APPLICATION_PORT =
+                Integer.parseInt(System.getenv().getOrDefault("AETHER_INFRA_APPLICATION_PORT", "0"));
         private static final String NODE_PORT_CHECK = "/health/";
         private static final long POLL_NANOS = 200_000_000;
         private static final Map<Channel, Hooks> CONNECTIONS = new ConcurrentHashMap<>();
@@ -53,8 +54,9 @@ final class Drain implements Repair {
 
         private Hooks() {}
 
-        public static boolean handleHttpRequest(NettyHttpServer$HttpRequestHandler handler, ChannelHandlerContext context, FullHttpRequest request) {
-            if (!(context.channel().localAddress() instanceof InetSocketAddress address) || address.getPort() != APPLICATION_PORT) {
+        public static boolean handleHttpRequest(
+                NettyHttpServer$HttpRequestHandler handler, ChannelHandlerContext context, FullHttpRequest request) {
+            if (((InetSocketAddress) context.channel().localAddress()).getPort() != APPLICATION_PORT) {
                 return true;
             }
             follow(context).unfinishedRequests++;
@@ -95,7 +97,8 @@ final class Drain implements Repair {
                 isDraining = new File(DIRECTORY, "draining").exists();
                 var isDrained = new File(DIRECTORY, "drained").exists();
                 if (isDrained && !wasDrained) {
-                    CONNECTIONS.forEach((channel, connection) -> channel.eventLoop().execute(() -> connection.closeIfIdle(channel)));
+                    CONNECTIONS.forEach((channel, connection) ->
+                            channel.eventLoop().execute(() -> connection.closeIfIdle(channel)));
                 }
                 wasDrained = isDrained;
             }

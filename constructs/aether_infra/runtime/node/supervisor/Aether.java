@@ -11,6 +11,20 @@ final class Aether {
     private static final String API = "/api/v1";
     private static final String BOOTSTRAP_KEY = "bootstrap-admin";
     private static final String UNUSABLE_KEY = "aether-infra-unusable";
+    /** A description needs a source of nodes. Only Aether's simulator can create those of the type `forge`. */
+    private static final String DESCRIPTION = """
+            config_version = "1.0.0"
+            [cluster]
+            name = %s
+            version = "1.0.0"
+            [cluster.core]
+            min = 3
+            max = 7
+            [source.slots]
+            type = "forge"
+            [source.slots.core]
+            count = %d
+            """;
 
     /**
      * A node's own view of its cluster.
@@ -32,16 +46,23 @@ final class Aether {
         }
     }
 
-    /** The number of seats that the leader tries to fill, and the version against which a change is checked. */
-    record Seats(int count, int version) {}
+    /** The number of seats that the leader tries to fill, its minimum, and the version against which a change is checked. */
+    record Seats(String cluster, int count, int minimum, int version) {}
 
     /** How many positions of the log this node has decided, and for how long its oldest write has been waiting. */
     record Progress(int decisions, int waitingSeconds) {}
 
     private final Http http;
+    private final Http applications;
 
-    Aether(int port, String adminKey) {
-        http = new Http("127.0.0.1", port, Map.of("X-API-Key", adminKey));
+    Aether(int managementPort, int applicationPort, String adminKey) {
+        http = new Http("127.0.0.1", managementPort, Map.of("X-API-Key", adminKey));
+        applications = new Http("127.0.0.1", applicationPort, Map.of());
+    }
+
+    /** Slices run on the event loops of the application port, so a slice that blocks can block the port. */
+    boolean applicationsRespond() {
+        return applications.responds("/health");
     }
 
     View view(String id) throws IOException {
@@ -118,7 +139,8 @@ final class Aether {
     /** Deploys a blueprint that has no JAR, and therefore neither migrations nor resources. */
     void applyBlueprint(String id, Map<String, Integer> slices) throws IOException {
         var toml = new StringBuilder("id = " + Json.format(id) + "\n");
-        slices.forEach((slice, count) -> toml.append("[[slices]]\nartifact = " + Json.format(slice) + "\ninstances = " + count + "\n"));
+        slices.forEach((slice, count) ->
+                toml.append("[[slices]]\nartifact = %s\ninstances = %d\n".formatted(Json.format(slice), count)));
         http.send("POST", API + "/blueprints", toml.toString(), Timeouts.TRANSFER);
     }
 
@@ -140,11 +162,18 @@ final class Aether {
 
     Seats seats() throws IOException {
         var config = get(API + "/cluster/config");
-        return new Seats(config.get("coreCount").number(), config.get("configVersion").number());
+        return new Seats(config.get("clusterName").text(), config.get("coreCount").number(), config.get("coreMin").number(),
+                config.get("configVersion").number());
     }
 
+    /** The size at which a cluster has formed is its minimum, until a description of the cluster replaces that. */
     void resize(Seats seats, int count) throws IOException {
-        post("/cluster/scale", Map.of("role", "core", "count", count, "expectedVersion", seats.version()));
+        if (count >= seats.minimum()) {
+            post("/cluster/scale", Map.of("role", "core", "count", count, "expectedVersion", seats.version()));
+        } else {
+            var description = DESCRIPTION.formatted(Json.format(seats.cluster()), count);
+            post("/cluster/config", Map.of("tomlContent", description, "expectedVersion", seats.version()));
+        }
     }
 
     /**
@@ -163,7 +192,8 @@ final class Aether {
                     "auditAction", "CREATED", "operatorHint", "aether-infra", "authorizationRole", "ADMIN"));
         }
         if (active.contains(BOOTSTRAP_KEY)) {
-            post("/cluster/keys/revoke/" + BOOTSTRAP_KEY, Map.of("immediate", true, "gracePeriodMs", 0, "operatorHint", "aether-infra"));
+            post("/cluster/keys/revoke/" + BOOTSTRAP_KEY,
+                    Map.of("immediate", true, "gracePeriodMs", 0, "operatorHint", "aether-infra"));
         }
     }
 

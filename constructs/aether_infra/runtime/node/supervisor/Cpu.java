@@ -39,7 +39,8 @@ final class Cpu {
     }
 
     private double findLimit() {
-        var quotas = Stream.of(Cgroup.read("cpu.max"), Cgroup.read("cpu/cpu.cfs_quota_us") + " " + Cgroup.read("cpu/cpu.cfs_period_us"))
+        var version1 = Cgroup.read("cpu/cpu.cfs_quota_us") + " " + Cgroup.read("cpu/cpu.cfs_period_us");
+        var quotas = Stream.of(Cgroup.read("cpu.max"), version1)
                 .map(QUOTA::matcher)
                 .filter(Matcher::matches)
                 .mapToDouble(match -> Double.parseDouble(match.group(1)) / Double.parseDouble(match.group(2)));

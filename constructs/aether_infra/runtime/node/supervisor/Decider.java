@@ -35,7 +35,8 @@ final class Decider {
             return Decision.of(Action.SIT, "the node has a seat among " + String.join(", ", now.own().voters()));
         }
         // A process of the roster can end just after the cluster has formed, and the others then keep their quorum.
-        boolean hasFormed = now.seatedOthers().stream().anyMatch(each -> each.matches(report -> report.voters().contains(now.own().id())));
+        boolean hasFormed = now.seatedOthers().stream()
+                .anyMatch(each -> each.matches(report -> report.voters().contains(now.own().id())));
         if (!roster.isEmpty() && !hasFormed && Formation.isAbandoned(now, roster)) {
             return Decision.of(Action.RESTART, "another core node stopped before the cluster had formed");
         }
@@ -54,7 +55,10 @@ final class Decider {
             return restart("the core nodes run without it");
         }
         boolean isDoomed = !now.own().has(Flag.VOTES) && now.isDoomed(now.own().voters());
-        return isDoomed || now.hasLasted(Condition.NO_QUORUM, Timeouts.LOST_QUORUM) ? restart("it has lost the quorum") : Optional.empty();
+        if (isDoomed || now.hasLasted(Condition.NO_QUORUM, Timeouts.LOST_QUORUM)) {
+            return restart("it has lost the quorum");
+        }
+        return Optional.empty();
     }
 
     /**
@@ -71,13 +75,17 @@ final class Decider {
         }
         // The cluster still commits the writes of some node, so the others restart one at a time, in the order of their slots.
         boolean isFirst = now.sightings().subList(0, now.position()).stream().noneMatch(each -> each.has(Flag.WRITES_FAIL));
-        return isFirst && now.mayStop(now.slotName()) ? Optional.of(drainAndRestart(now, "writes are failing")) : Optional.empty();
+        if (isFirst && now.mayStop(now.slotName())) {
+            return Optional.of(drainAndRestart(now, "writes are failing"));
+        }
+        return Optional.empty();
     }
 
     /** A node does not join without a slice that other nodes run, so that a rolling update stops at this node. */
     private static Decision decideSeated(Snapshot now) {
-        boolean isSettled = now.own().has(Flag.MEMBER) && now.view().isStable() && now.own().voters().size() <= now.sightings().size();
-        if (!isSettled) {
+        // While deleted slots still have seats, the stop of the next node could cost the quorum.
+        boolean hasSurplusSeats = now.own().voters().size() > now.sightings().size();
+        if (!now.own().has(Flag.MEMBER) || !now.view().isStable() || hasSurplusSeats) {
             return Decision.of(Action.WAIT, "waiting for a leader and a stable set of voters");
         }
         boolean isOverdue = now.hasLasted(Condition.PHASE, Timeouts.APPLICATIONS);
@@ -107,7 +115,8 @@ final class Decider {
     }
 
     private static Decision drainAndRestart(Snapshot now, String reason) {
-        boolean hasClients = now.own().phase() == Report.Phase.JOINED && !now.hasLasted(Condition.IDLE, now.platform().drainSeconds());
+        boolean hasClients = now.own().phase() == Report.Phase.JOINED
+                && !now.hasLasted(Condition.IDLE, now.platform().drainSeconds());
         return Decision.of(hasClients ? Action.DRAIN : Action.RESTART, reason);
     }
 

@@ -27,7 +27,8 @@ record Desired(long generation, List<Row> rows) {
 
         @Override
         public String toString() {
-            return String.join(" ", isCurrent ? "current" : "previous", application, artifact, "" + instances, "" + stage, sha1, stored);
+            var state = isCurrent ? "current" : "previous";
+            return state + " " + application + " " + artifact + " " + instances + " " + stage + " " + sha1 + " " + stored;
         }
     }
 
@@ -84,10 +85,15 @@ record Desired(long generation, List<Row> rows) {
         return applications;
     }
 
+    /** The rows of both versions of an application. */
+    List<Row> rowsOf(String name) {
+        return rows.stream().filter(row -> nameOf(row.application()).equals(name)).toList();
+    }
+
     /** The next generation, in which an application has the version that another tool has deployed. */
     Desired adopt(String id, Map<String, Integer> slices, long epoch) {
         var next = new ArrayList<>(rows);
-        next.removeIf(row -> nameOf(row.application()).equals(nameOf(id)));
+        next.removeAll(rowsOf(nameOf(id)));
         next.add(Row.adopted(id, id, 0));
         slices.forEach((slice, instances) -> next.add(Row.adopted(id, slice, instances)));
         return new Desired(Math.max(generation + 1, epoch), List.copyOf(next));

@@ -33,7 +33,7 @@ record Gates(boolean isServing, boolean isJoined, boolean isReady) {
         return now.position() >= now.seats() && !isAboutToGrow;
     }
 
-    /** If the peers ran when this node was stopped, and none responds now, the update has cut it off, and would cut them off too. */
+    /** If the peers ran when this node was stopped, and none responds now, the update has cut it off from them. */
     private static boolean isClusterDown(Snapshot now) {
         boolean isCutOff = now.departure().isPresent() && now.others().stream().noneMatch(Sighting::responds);
         return !isCutOff && now.seatedOthers().isEmpty() && now.hasLasted(Condition.PHASE, Timeouts.DISCOVERY)
@@ -46,7 +46,8 @@ record Gates(boolean isServing, boolean isJoined, boolean isReady) {
         }
         // kube-proxy drops a node port's packets once the pod is not ready, so the load balancer gets a head start of one check.
         if (decision.action() == Decision.Action.DRAIN) {
-            return now.is(Condition.READY) && !now.hasLasted(Condition.IDLE, now.platform().intervalSeconds() + Timeouts.DRAIN_MARGIN);
+            int headStart = now.platform().intervalSeconds() + Timeouts.DRAIN_MARGIN;
+            return now.is(Condition.READY) && !now.hasLasted(Condition.IDLE, headStart);
         }
         // Kubernetes replaces a pod only while all later pods are ready, so a fix could never reach a cluster that is down.
         return now.own().phase() == Phase.WAITING && isClusterDown(now)

@@ -17,6 +17,11 @@ record Http(String host, int port, Map<String, String> headers) {
         }
     }
 
+    /** Whether a request has failed with a certain status. */
+    static boolean hasStatus(IOException error, int status) {
+        return error instanceof StatusException response && response.status == status;
+    }
+
     String get(String path, int seconds) throws IOException {
         return readText(open("GET", path, seconds));
     }

@@ -56,10 +56,12 @@ final class Keeper {
 
     private double keep(Status.Round round) throws IOException {
         var keys = new SharedKeys(aether);
-        var record = exchangeRecord(keys, round.snapshot().slotName());
+        var record = exchangeRecord(keys, round.snapshot().own().id());
         boolean isLocked = observeLocks(keys, round);
-        boolean hasNewVoter = round.snapshot().staying().stream().anyMatch(each -> each.matches(report -> report.phase() == Report.Phase.SEATED));
-        isBusy |= isLocked || hasNewVoter || round.joinedAt() == 0 || !storage.equals("ok") || sinceCompleteRound.seconds() >= CALM_SECONDS;
+        boolean hasNewVoter = round.snapshot().staying().stream()
+                .anyMatch(each -> each.matches(report -> report.phase() == Report.Phase.SEATED));
+        boolean isCalm = round.joinedAt() > 0 && !isLocked && !hasNewVoter && storage.equals("ok");
+        isBusy |= !isCalm || sinceCompleteRound.seconds() >= CALM_SECONDS;
         if (isLocked && round.joinedAt() > 0) {
             return 0.25; // The CLI waits until the nodes have saved its record.
         }
@@ -73,10 +75,10 @@ final class Keeper {
     /** Returns whether nothing is left to do. */
     private boolean completeRound(Status.Round round, SharedKeys keys, Desired record, boolean isLocked) throws IOException {
         var now = round.snapshot();
-        var voters = now.own().voters().stream().filter(now.view().present()::contains).collect(Collectors.toSet());
+        var voters = now.liveVoters();
         var seats = aether.seats();
         round.findings().seats = seats.count();
-        if (!isSettled(keys, record, voters, now.own().voters().size())) {
+        if (!isSettled(keys, record, now.own().voters())) {
             return false;
         }
         boolean leads = round.isLeader() && !isLocked;
@@ -93,7 +95,7 @@ final class Keeper {
     }
 
     /** Restores, saves and reports the record, and returns the cluster's. */
-    private Desired exchangeRecord(SharedKeys keys, String slot) throws IOException {
+    private Desired exchangeRecord(SharedKeys keys, String processId) throws IOException {
         var record = Desired.parse(keys.get(Protocol.KEY_DESIRED));
         if (isBusy) {
             readVolume(record);
@@ -113,8 +115,13 @@ final class Keeper {
         if (keys.get(Protocol.KEY_EPOCH).isEmpty()) {
             keys.set(Protocol.KEY_EPOCH, Long.toString(Clock.unixSeconds()));
         }
-        keys.set(Protocol.KEY_NODE + "." + slot, saved.orElse(Desired.NONE).generation() + " " + storage + " 1");
+        keys.set(reportKey(processId), saved.orElse(Desired.NONE).generation() + " " + storage + " 1");
         return record;
+    }
+
+    /** The key has the value `GENERATION STORAGE UPDATES`: see `NodeReport` in `applications/desired.py`. */
+    private static String reportKey(String processId) {
+        return Protocol.KEY_NODE + "." + Slot.nameOf(processId);
     }
 
     /** The generation of files that somebody has copied onto a running node does not show their age, so they are set aside. */
@@ -150,7 +157,7 @@ final class Keeper {
         }
     }
 
-    /** Returns whether a command holds the lock. Nobody can renew one during an election, so a new leader starts its clock again. */
+    /** Returns whether a command holds the lock. Nobody can renew one during an election, so its age then starts again. */
     private boolean observeLocks(SharedKeys keys, Status.Round round) throws IOException {
         var locks = keys.locks();
         var state = round.snapshot().view().leader() + new TreeMap<>(locks);
@@ -170,17 +177,17 @@ final class Keeper {
      * Whether no voter has a newer record on its volume. Any quorum has the last deployment unless a volume was emptied, so a
      * quorum suffices only after the other voters have had time to report.
      */
-    private boolean isSettled(SharedKeys keys, Desired record, Set<String> voters, int electorate) {
-        var generations = voters.stream().flatMapToLong(id -> keys.number(Protocol.KEY_NODE + "." + Slot.nameOf(id)).stream()).toArray();
+    private boolean isSettled(SharedKeys keys, Desired record, List<String> voters) {
+        var generations = voters.stream().flatMapToLong(id -> keys.number(reportKey(id)).stream()).toArray();
         boolean isOverdue = awaitingReports.secondsWhile(generations.length < voters.size()) >= Timeouts.ALL_RECORDS;
         return LongStream.of(generations).allMatch(each -> each <= record.generation())
-                && generations.length >= Quorum.of(electorate)
+                && generations.length >= Quorum.of(voters.size())
                 && (generations.length == voters.size() || isOverdue);
     }
 
     /** A new cluster's repository is empty, so a node with an empty volume gets the JARs only once another has uploaded them. */
     private void shareJars(SharedKeys keys, Desired record, Set<String> voters, String processId) throws IOException {
-        boolean isNeeded = voters.stream().anyMatch(id -> keys.get(Protocol.KEY_NODE + "." + Slot.nameOf(id)).contains(" incomplete "));
+        boolean isNeeded = voters.stream().anyMatch(id -> keys.get(reportKey(id)).contains(" incomplete "));
         boolean isDue = !sharedBy.equals(processId) || sinceShared.seconds() >= Timeouts.RETRY;
         if (isNeeded && isDue && saved.filter(record::equals).isPresent()) {
             sharedBy = processId;

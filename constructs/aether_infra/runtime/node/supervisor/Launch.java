@@ -24,7 +24,8 @@ record Launch(Settings settings, Keys keys, Path tmp, Path agent) {
 
     private static void writePrivate(Path file, String text) throws IOException {
         Files.deleteIfExists(file); // On Kubernetes, /tmp outlives the container.
-        Files.writeString(Files.createFile(file, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------"))), text);
+        Files.createFile(file, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
+        Files.writeString(file, text);
     }
 
     /** A reference such as `${env:PASSWORD}` becomes that variable's value. */
@@ -38,8 +39,9 @@ record Launch(Settings settings, Keys keys, Path tmp, Path agent) {
         var id = REPOSITORY.matcher(settings.text("NODE_SETTINGS")).results().findFirst()
                 .map(match -> Objects.requireNonNullElse(match.group(1), match.group(2).replace('.', '-')))
                 .orElse("");
-        return "<settings><servers><server><id>%s</id><username>%s</username><password>%s</password></server></servers></settings>\n"
+        var server = "<id>%s</id><username>%s</username><password>%s</password>"
                 .formatted(escapeXml(id), escapeXml(settings.text("MAVEN_USERNAME")), escapeXml(settings.text("MAVEN_PASSWORD")));
+        return "<settings><servers><server>" + server + "</server></servers></settings>\n";
     }
 
     private static String escapeXml(String text) {
@@ -92,8 +94,8 @@ record Launch(Settings settings, Keys keys, Path tmp, Path agent) {
 
     /** The other processes, as `ID:ADDRESS:PORT`. A node that finds itself in this list loses its role and its zone. */
     static String listPeers(Snapshot now, List<String> roster) {
-        var peers = roster.isEmpty() ? now.seatedOthers() : now.others().stream().filter(each -> each.matches(report -> roster.contains(report.id()))).toList();
-        return peers.stream()
+        var founders = now.others().stream().filter(each -> each.matches(report -> roster.contains(report.id())));
+        return (roster.isEmpty() ? now.seatedOthers().stream() : founders)
                 .map(each -> each.report().orElseThrow().id() + ":" + each.address() + ":" + each.slot().clusterPort())
                 .collect(Collectors.joining(","));
     }

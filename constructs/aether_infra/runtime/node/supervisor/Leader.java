@@ -28,11 +28,17 @@ final class Leader {
     /** Returns whether nothing is left to do. */
     boolean lead(Snapshot now, SharedKeys keys, Plan plan, Aether.Seats seats) throws IOException {
         aether.revokeBootstrapKey();
+        boolean hasConverged = converge(keys, plan);
         int chosen = Resizing.chooseSeats(now);
         if (chosen != seats.count() && now.own().seats() == seats.count()) {
-            Log.line("changing the number of core nodes from " + seats.count() + " to " + chosen + " [" + now + "]");
+            Log.line("changing the number of core nodes from " + seats.count() + " to " + chosen);
+            Log.line("observed: " + now);
             aether.resize(seats, chosen);
         }
+        return hasConverged;
+    }
+
+    private boolean converge(SharedKeys keys, Plan plan) throws IOException {
         var steps = plan.steps();
         keepOnly(steps);
         for (var step : steps) {
@@ -68,7 +74,7 @@ final class Leader {
             switch (step.action()) {
                 case START -> start(step.application(), plan);
                 case DELETE -> aether.deleteBlueprint(step.application());
-                case SCALE -> aether.scaleSlice(step.subject(), Math.max(plan.seats(), plan.slices().get(step.subject()).target()));
+                case SCALE -> scale(step.subject(), plan);
                 case ADOPT -> adopt(step.application(), keys, plan);
                 case WAIT -> { }
             }
@@ -91,7 +97,7 @@ final class Leader {
     private void start(String id, Plan plan) throws IOException {
         boolean hasJar = false;
         var slices = new TreeMap<String, Integer>();
-        for (var row : plan.record().rows().stream().filter(row -> Desired.nameOf(row.application()).equals(Desired.nameOf(id))).toList()) {
+        for (var row : plan.record().rowsOf(Desired.nameOf(id))) {
             boolean isUploaded = store.upload(row, aether::uploadJar);
             if (row.isCurrent() && row.artifact().equals(id)) {
                 // Only the blueprint's JAR has the migrations. If this volume lacks a recorded one, another node uploads it.
@@ -110,6 +116,11 @@ final class Leader {
         }
     }
 
+    /** After the cluster has shrunk, the target stays higher, because Aether rejects one below the blueprint's minimum. */
+    private void scale(String slice, Plan plan) throws IOException {
+        aether.scaleSlice(slice, Math.max(plan.seats(), plan.slices().get(slice).target()));
+    }
+
     private void adopt(String id, SharedKeys keys, Plan plan) throws IOException {
         var next = plan.record().adopt(id, plan.blueprints().get(id), keys.number(Protocol.KEY_EPOCH).orElse(0));
         keys.set(Protocol.KEY_DESIRED, Desired.parse(next.toString()).toString()); // An invalid record would stop every keeper.
@@ -119,7 +130,8 @@ final class Leader {
     /** Writes `ID REASON;...` for the steps that take too long. */
     private void reportStalled(SharedKeys keys, List<Plan.Step> steps) throws IOException {
         var stalled = steps.stream().filter(step -> planned.get(step).seconds() >= Timeouts.RETRY)
-                .map(step -> step.application() + " " + step + (errors.containsKey(step) ? ": " + errors.get(step).replace(';', ',') : ""))
+                .map(step -> step.application() + " " + step + (errors.containsKey(step) ? ": " + errors.get(step) : ""))
+                .map(reason -> reason.replace(';', ','))
                 .collect(Collectors.joining(";"));
         if (!stalled.isEmpty()) {
             keys.set(Protocol.KEY_STALLED, stalled);

@@ -25,7 +25,7 @@ public final class Main {
     private static void supervise(Settings settings) throws IOException, InterruptedException {
         Stream.of("java.instrument", "jdk.httpserver").forEach(Main::requireModule);
         var keys = new Keys(settings);
-        var aether = new Aether(settings.managementPort(), keys.adminKey());
+        var aether = new Aether(settings.managementPort(), settings.applicationPort(), keys.adminKey());
         var launch = new Launch(settings, keys, Path.of("/tmp"), Path.of(System.getProperty("java.class.path")).normalize());
         launch.writeFiles();
         var volume = new Volume(Path.of("/data"));

@@ -1,6 +1,5 @@
 package aetherinfra.supervisor;
 
-import aetherinfra.supervisor.Report.Flag;
 import aetherinfra.supervisor.Snapshot.Condition;
 import module java.base;
 
@@ -23,7 +22,7 @@ final class Metrics {
         metrics.add("joined", round.joinedAt() > 0 && round.isMember());
         metrics.add("serving", round.gates().isServing());
         metrics.add("core_nodes", now.own().size());
-        metrics.add("core_nodes_seen", now.own().has(Flag.VOTES) ? now.own().voters().stream().filter(now.view().present()::contains).count() : 0);
+        metrics.add("core_nodes_seen", now.liveVoters().size());
         metrics.add("quorum", Quorum.of(now.own().size()));
         metrics.add("restarts_total", restarts);
         for (var problem : Problem.values()) {
@@ -33,15 +32,20 @@ final class Metrics {
         metrics.add("storage_writable", isStorageWritable);
         metrics.add("writes_failing", now.hasLasted(Condition.WRITES_FAIL, ELECTION_SECONDS));
         var applications = new TreeMap<>(status.applications);
-        applications.forEach((name, state) -> metrics.add("application_running{application=" + Json.format(name) + "}", state.isRunning()));
-        applications.forEach((name, state) -> metrics.add("application_complete{application=" + Json.format(name) + "}", state.isComplete()));
+        applications.forEach((name, state) -> metrics.add("application_running" + label(name), state.isRunning()));
+        applications.forEach((name, state) -> metrics.add("application_complete" + label(name), state.isComplete()));
         metrics.add("last_update_timestamp_seconds", Clock.unixSeconds());
         return metrics.text.toString();
     }
 
+    private static String label(String application) {
+        return "{application=" + Json.format(application) + "}";
+    }
+
     /** Those of Aether's own metrics that are worth keeping. */
     static String select(String nodeMetrics) {
-        return nodeMetrics.lines().filter(UNBOUNDED.asPredicate().negate()).map(line -> line + "\n").collect(Collectors.joining());
+        return nodeMetrics.lines().filter(UNBOUNDED.asPredicate().negate())
+                .map(line -> line + "\n").collect(Collectors.joining());
     }
 
     /** Whether most of the heap was still in use after the last major garbage collection. */

@@ -5,7 +5,7 @@ import module java.base;
 /** One running Aether. A custom command may start Java as a child, so signals and CPU time cover all descendants. */
 final class NodeProcess {
     private static final Pattern ERROR =
-            Pattern.compile("FATAL|Exception in thread \"main\"|Caused by: |Error|Unrecognized|Invalid|Improperly|aether-infra: ");
+            Pattern.compile("FATAL|Exception in thread .main|Caused by: |Error|Unrecognized|Invalid|Improperly|aether-infra: ");
     private static final String CANNOT_START = "aether-infra: the node cannot start: ";
     private static final int MAX_CAUSE = 1000;
 
@@ -79,7 +79,10 @@ final class NodeProcess {
         if (errors.indexOf("Unknown cloud provider: slots") >= 0) {
             return "the command does not pass JAVA_TOOL_OPTIONS to Java";
         }
-        return errors.isEmpty() ? describeExit() + ": see the lines above" : errors.substring(0, Math.min(errors.length(), MAX_CAUSE)).strip();
+        if (errors.isEmpty()) {
+            return describeExit() + ": see the lines above";
+        }
+        return errors.substring(0, Math.min(errors.length(), MAX_CAUSE)).strip();
     }
 
     /** The statuses below 128 are listed in `aether/docs/reference/node-operations.md` of Aether's repository. */

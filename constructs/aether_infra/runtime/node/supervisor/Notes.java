@@ -43,7 +43,8 @@ final class Notes {
         }
         isRunning = false;
         var line = (countRestarts() + 1) + " " + Clock.unixSeconds() + " " + reason;
-        restarts = Stream.concat(restarts.stream().skip(Math.max(0, restarts.size() + 1 - KEPT_RESTARTS)), Stream.of(line)).toList();
+        var earlier = restarts.stream().skip(Math.max(0, restarts.size() + 1 - KEPT_RESTARTS));
+        restarts = Stream.concat(earlier, Stream.of(line)).toList();
         write(RESTARTS, String.join("\n", restarts) + "\n");
         delete(RUNNING);
         return true;

@@ -69,7 +69,8 @@ final class Peers {
         try {
             var json = Json.parse(document);
             var report = Report.parse(json);
-            if (json.get("cluster").text().equals(settings.text("AETHER_CLUSTER_NAME")) && Slot.nameOf(report.id()).equals(slot.name())) {
+            boolean isOwnCluster = json.get("cluster").text().equals(settings.text("AETHER_CLUSTER_NAME"));
+            if (isOwnCluster && Slot.nameOf(report.id()).equals(slot.name())) {
                 if (json.get("signature").text().equals(keys.sign(report.id()))) {
                     return new Sighting(slot, address, Sighting.Kind.REPORT, Optional.of(report));
                 }

@@ -49,7 +49,9 @@ record Plan(
     /** What the leader should do. There is no step once the applications have converged. */
     List<Step> steps() {
         var current = record.current();
-        var foreign = blueprints.keySet().stream().filter(id -> !current.containsKey(id)).flatMap(id -> planForeign(id).stream()).toList();
+        var foreign = blueprints.keySet().stream().filter(id -> !current.containsKey(id))
+                .flatMap(id -> planForeign(id).stream())
+                .toList();
         var blocked = foreign.stream().map(step -> Desired.nameOf(step.application())).collect(Collectors.toSet());
         var recorded = current.keySet().stream().filter(id -> !blocked.contains(Desired.nameOf(id)))
                 .flatMap(id -> planRecorded(id, current.get(id)));
@@ -69,11 +71,7 @@ record Plan(
 
     private Stream<Step> planRecorded(String id, Set<String> wanted) {
         if (!blueprints.containsKey(id) || !slices.keySet().containsAll(wanted)) {
-            boolean isReplaced = isApplied && blueprints.keySet().stream().anyMatch(other -> !other.equals(id)
-                    && Desired.nameOf(other).equals(Desired.nameOf(id))
-                    && blueprints.get(other).keySet().stream().anyMatch(slice -> !wanted.contains(slice) && slices.containsKey(slice)));
-            // Another tool is starting another version, which is adopted once it runs.
-            return isReplaced ? Stream.empty() : Stream.of(new Step(Action.START, id, id));
+            return isBeingReplaced(id, wanted) ? Stream.empty() : Stream.of(new Step(Action.START, id, id));
         }
         return wanted.stream().flatMap(slice -> {
             // Aether would give a new voter its instances only at its next reconciliation, up to 30 seconds later.
@@ -82,6 +80,14 @@ record Plan(
             }
             return runsSomewhere(slice) ? Stream.empty() : Stream.of(new Step(Action.WAIT, id, slice));
         });
+    }
+
+    /** Whether another tool is starting another version of an application. That version is adopted once it runs. */
+    private boolean isBeingReplaced(String id, Set<String> wanted) {
+        return isApplied && blueprints.keySet().stream()
+                .filter(other -> !other.equals(id) && Desired.nameOf(other).equals(Desired.nameOf(id)))
+                .flatMap(other -> blueprints.get(other).keySet().stream())
+                .anyMatch(slice -> !wanted.contains(slice) && slices.containsKey(slice));
     }
 
     /** Whether a process runs the recorded slices, and the others that should run on every core node. */

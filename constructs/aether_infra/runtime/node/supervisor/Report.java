@@ -13,7 +13,9 @@ import module java.base;
  * @param size the number of core nodes in the slot's own settings
  * @param revision the hash of the pod's template; empty outside Kubernetes
  */
-record Report(String id, Phase phase, List<String> roster, List<String> voters, int seats, int size, String revision, Set<Flag> flags) {
+record Report(
+        String id, Phase phase, List<String> roster, List<String> voters, int seats, int size, String revision, Set<Flag> flags) {
+
     /** The life of one id. A process either forms a cluster or joins one, and it decides that only once. */
     enum Phase {
         /** Aether does not run. */
@@ -38,7 +40,8 @@ record Report(String id, Phase phase, List<String> roster, List<String> voters, 
         var names = json.get("flags").texts();
         var flags = Stream.of(Flag.values()).filter(flag -> names.contains(flag.name())).collect(Collectors.toSet());
         return new Report(json.get("id").text(), Phase.valueOf(json.get("phase").text()), json.get("roster").texts(),
-                json.get("voters").texts(), json.get("seats").number(), json.get("size").number(), json.get("revision").text(), flags);
+                json.get("voters").texts(), json.get("seats").number(), json.get("size").number(),
+                json.get("revision").text(), flags);
     }
 
     Map<String, Object> toMap() {

@@ -13,7 +13,6 @@ final class Reporter {
     /** A smaller rest of /tmp has no room for a JAR. */
     private static final int MIN_FREE_BYTES = 1 << 20;
 
-    private final Settings settings;
     private final Aether aether;
     private final Addresses addresses;
     private final Volume volume;
@@ -23,7 +22,6 @@ final class Reporter {
     private final Clock sinceLogged = new Clock();
 
     Reporter(Settings settings, Aether aether, Addresses addresses, Volume volume, Notes notes, Status status) {
-        this.settings = settings;
         this.aether = aether;
         this.addresses = addresses;
         this.volume = volume;
@@ -67,7 +65,7 @@ final class Reporter {
         for (var problem : Problem.values()) {
             boolean isPresent = switch (problem) {
                 case OVERLOADED -> status.isOverloaded;
-                case APPLICATION_PORT -> round.gates().isServing() && !new Http("127.0.0.1", settings.applicationPort(), Map.of()).responds("/health");
+                case APPLICATION_PORT -> round.gates().isServing() && !aether.applicationsRespond();
                 case MANAGEMENT_PORT -> now.is(Condition.LIVE) && now.hasLasted(Condition.SILENT, Timeouts.WRITE);
                 case DNS -> addresses.isDnsFailing();
                 case DATA_HUNG -> volume.isHung();

@@ -19,8 +19,7 @@ final class Resizing {
             return now.seats();
         }
         var staying = now.staying().stream().map(each -> each.slot().name()).toList();
-        boolean hasRetiringVoter = now.own().voters().stream()
-                .anyMatch(id -> now.view().present().contains(id) && !staying.contains(Slot.nameOf(id)));
+        boolean hasRetiringVoter = now.liveVoters().stream().anyMatch(id -> !staying.contains(Slot.nameOf(id)));
         return hasRetiringVoter ? now.seats() : size;
     }
 

@@ -40,7 +40,7 @@ final class Run {
     }
 
     /** Queries Aether. If it does not respond, the last view remains, because a failed observation proves nothing. */
-    void observe(Aether aether, Http applicationPort) {
+    void observe(Aether aether) {
         if (process.isEmpty()) {
             return;
         }
@@ -52,7 +52,7 @@ final class Run {
         }
         set(Condition.LIVE, responds || is(Condition.LIVE));
         set(Condition.SILENT, !responds);
-        boolean isWorking = hasUsedCpu(process.get()) || responds || applicationPort.responds("/health");
+        boolean isWorking = hasUsedCpu(process.get()) || responds || aether.applicationsRespond();
         set(Condition.FROZEN, !isWorking);
         set(Condition.WRITES_FAIL, (findings.probeFails || findings.isLivelocked) && votes());
         set(Condition.LIVELOCKED, findings.isLivelocked && votes());

@@ -27,7 +27,8 @@ final class SharedKeys {
 
     /** The value `hold STAMP SECONDS` of each lock, by its key: see `applications/lock.py`. */
     Map<String, String> locks() {
-        return values.keySet().stream().filter(key -> key.startsWith(Protocol.KEY_LOCK + ".")).collect(Collectors.toMap(key -> key, this::get));
+        return values.keySet().stream().filter(key -> key.startsWith(Protocol.KEY_LOCK + "."))
+                .collect(Collectors.toMap(key -> key, this::get));
     }
 
     /** The holder learns from the key `expired` that it has lost the lock, so that is written first. */

@@ -52,8 +52,10 @@ final class Signals {
 
     /** Waits until the load balancers have noticed the drain, and the clients have left. */
     void awaitDrain(int seconds) {
-        for (var clock = new Clock(); clock.seconds() < seconds || draining.seconds() < 2 * Timeouts.DRAIN_MARGIN; Clock.sleep(0.2)) {
+        var clock = new Clock();
+        while (clock.seconds() < seconds || draining.seconds() < 2 * Timeouts.DRAIN_MARGIN) {
             feedWatchdog();
+            Clock.sleep(0.2);
         }
         set("drained", true);
         Clock.sleep(0.5);

@@ -88,6 +88,11 @@ record Snapshot(
         return (int) others().stream().filter(each -> each.has(flag)).count();
     }
 
+    /** The voters that Aether's failure detector holds alive. */
+    Set<String> liveVoters() {
+        return own.voters().stream().filter(view.present()::contains).collect(Collectors.toSet());
+    }
+
     boolean isPod() {
         return !own.revision().isEmpty();
     }
@@ -98,7 +103,8 @@ record Snapshot(
         if (slot.equals(slotName())) {
             return !id.equals(own.id());
         }
-        return others().stream().anyMatch(each -> each.slot().name().equals(slot) && each.matches(report -> !report.id().equals(id)));
+        return others().stream().filter(each -> each.slot().name().equals(slot))
+                .anyMatch(each -> each.matches(report -> !report.id().equals(id)));
     }
 
     /** Whether so many voters have ended that the electorate can never decide again, not even to replace them. */
@@ -108,7 +114,8 @@ record Snapshot(
 
     /** The other slots that have a seat in a cluster that may still work. */
     List<Sighting> seatedOthers() {
-        return others().stream().filter(each -> each.matches(report -> report.voters().contains(report.id()) && !isDoomed(report.voters())))
+        return others().stream()
+                .filter(each -> each.matches(report -> report.voters().contains(report.id()) && !isDoomed(report.voters())))
                 .toList();
     }
 

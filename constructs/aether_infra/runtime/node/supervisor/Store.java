@@ -85,7 +85,7 @@ final class Store {
         try {
             download.run(row.path(), scratch);
         } catch (IOException error) {
-            if (row.sha1().equals(Desired.UNKNOWN) && error instanceof Http.StatusException rejection && rejection.status == 404) {
+            if (row.sha1().equals(Desired.UNKNOWN) && Http.hasStatus(error, 404)) {
                 return false;
             }
             throw new MissingJarException("cannot download " + row.stored() + ": " + error.getMessage());
@@ -119,8 +119,8 @@ final class Store {
         volume.access(Timeouts.TRANSFER, root -> {
             var directory = root.resolve(DIRECTORY);
             for (var path : Volume.listDeepestFirst(directory)) {
-                var children = path.toFile().list();
-                if (children == null ? isUnwanted.test(directory.relativize(path).toString()) : children.length == 0 && !path.equals(directory)) {
+                boolean isEmptyDirectory = Arrays.equals(path.toFile().list(), new String[0]) && !path.equals(directory);
+                if (isEmptyDirectory || (Files.isRegularFile(path) && isUnwanted.test(directory.relativize(path).toString()))) {
                     Files.delete(path);
                 }
             }
@@ -134,8 +134,8 @@ final class Store {
             return false;
         }
         try {
-            volume.access(Timeouts.TRANSFER,
-                    root -> Files.copy(root.resolve(DIRECTORY).resolve(row.path()), scratch, StandardCopyOption.REPLACE_EXISTING));
+            Files.deleteIfExists(scratch);
+            volume.access(Timeouts.TRANSFER, root -> Files.copy(root.resolve(DIRECTORY).resolve(row.path()), scratch));
             upload.run(row.path(), scratch);
             return true;
         } finally {

@@ -22,8 +22,10 @@ final class Timeouts {
     static final int ISOLATED = 20;
     /** How long a node may be without a quorum, although it reaches enough slots to form a new cluster. */
     static final int LOST_QUORUM = 60;
-    /** How long test writes may fail. An election stops them for about 15 seconds. */
-    static final int FAILING_WRITES = 90;
+    /** How long one write may be pending while others commit. */
+    static final int PENDING_WRITE = 60;
+    /** How long writes may fail before a restart. A host that is starved of CPU can delay them by more than a minute. */
+    static final int FAILING_WRITES = 240;
     /** The time between SIGTERM and SIGKILL. */
     static final int STOP = 20;
     /** The time that Aether's busy clients need to notice a drain. */

@@ -55,20 +55,20 @@ final class Watcher {
     private void logChange(Decision decision, Snapshot now) {
         var lastReason = status.round.map(Status.Round::reason).orElse("");
         if (!decision.reason().equals(lastReason)) {
-            Log.line((decision.reason().isEmpty() ? "the node passes its health check" : "not ready: " + decision.reason()));
+            Log.line(decision.reason().isEmpty() ? "the node passes its health check" : "not ready: " + decision.reason());
             Log.line("observed: " + now);
         }
     }
 
     private Snapshot observe() {
-        run.observe(aether, new Http("127.0.0.1", settings.applicationPort(), Map.of()));
+        run.observe(aether);
         run.set(Condition.OVERLOADED, status.isOverloaded);
         run.set(Condition.IDLE, run.phase() == Phase.JOINED && !gates.isServing());
         run.set(Condition.READY, gates.isReady() && run.phase() == Phase.JOINED);
-        var own = report(false);
-        status.report = peers.format(own);
-        var sightings = peers.observe();
-        var first = new Snapshot(report(false), sightings, run.view(), run.findings.applications, Map.of(), notes.departure(), settings.platform());
+        status.report = peers.format(report(false));
+        var sightings = peers.observe(); // This can change the size in the report.
+        var first = new Snapshot(report(false), sightings, run.view(), run.findings.applications, Map.of(),
+                notes.departure(), settings.platform());
         var derived = first.derivedConditions();
         Snapshot.DERIVED.forEach(condition -> run.set(condition, derived.contains(condition)));
         return first.withConditions(run.conditions());
@@ -159,8 +159,8 @@ final class Watcher {
     void stop() {
         var last = status.round.map(Status.Round::snapshot).filter(each -> each.own().phase() == Phase.JOINED);
         leave("the platform is stopping the container", gates.isJoined());
-        last.filter(each -> each.countOthers(Flag.MEMBER) > 0)
-                .ifPresent(each -> notes.recordDeparture(new Snapshot.Departure(settings.revision(), each.countOthers(Flag.MEMBER))));
+        last.map(each -> each.countOthers(Flag.MEMBER)).filter(members -> members > 0)
+                .ifPresent(members -> notes.recordDeparture(new Snapshot.Departure(settings.revision(), members)));
         notes.recordEnd("the platform stopped the container");
         if (last.isPresent()) {
             signals.awaitDrain(settings.stopDrainSeconds());

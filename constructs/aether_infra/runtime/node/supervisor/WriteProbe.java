@@ -47,7 +47,7 @@ final class WriteProbe {
             findings.probeFails = false;
         } catch (IOException error) {
             // A rejected key proves nothing, because a rotation of the keys may be in progress.
-            boolean isRejected = error instanceof Http.StatusException rejection && (rejection.status == 401 || rejection.status == 403);
+            boolean isRejected = Http.hasStatus(error, 401) || Http.hasStatus(error, 403);
             if (!isRejected && !findings.probeFails) {
                 Log.line("the cluster does not accept writes: " + error.getMessage());
             }
@@ -62,7 +62,7 @@ final class WriteProbe {
         var progress = aether.progress();
         boolean hasDecided = progress.decisions() != decisions;
         decisions = progress.decisions();
-        return hasDecided && progress.waitingSeconds() >= Timeouts.PROBE;
+        return hasDecided && progress.waitingSeconds() >= Timeouts.PENDING_WRITE;
     }
 
     private void write(String slot, Map<String, String> reports) throws IOException {

@@ -56,8 +56,8 @@ final class DeciderTest {
     }
 
     static void testAStallRestartsAllNodesOnlyIfTheyCanFormAgain() {
-        new Scene(3).flags(FAILING, 1, 2).waiting(3).since(Condition.WRITES_FAIL, 89).serves();
-        new Scene(3).flags(FAILING, 1, 2).waiting(3).since(Condition.WRITES_FAIL, 90).decides(RESTART, "writes are failing");
+        new Scene(3).flags(FAILING, 1, 2).waiting(3).since(Condition.WRITES_FAIL, 239).serves();
+        new Scene(3).flags(FAILING, 1, 2).waiting(3).since(Condition.WRITES_FAIL, 240).decides(RESTART, "writes are failing");
         new Scene(3).flags(FAILING, 1, 2).unseen(GONE, 3).since(Condition.WRITES_FAIL, 3600).serves();
     }
 
@@ -68,8 +68,8 @@ final class DeciderTest {
     }
 
     static void testTheOnlyNodeThatCannotWriteDrainsAndRestartsIfItMayStop() {
-        new Scene(3).flags(FAILING, 1).since(Condition.WRITES_FAIL, 90).decides(DRAIN, "writes are failing");
-        new Scene(3).flags(FAILING, 1).since(Condition.WRITES_FAIL, 120).since(Condition.IDLE, 30).decides(RESTART, "writes are failing");
+        new Scene(3).flags(FAILING, 1).since(Condition.WRITES_FAIL, 240).decides(DRAIN, "writes are failing");
+        new Scene(3).flags(FAILING, 1).since(Condition.WRITES_FAIL, 270).since(Condition.IDLE, 30).decides(RESTART, "writes are failing");
         new Scene(3).flags(FAILING, 1).unseen(GONE, 3).since(Condition.WRITES_FAIL, 3600).serves();
     }
 

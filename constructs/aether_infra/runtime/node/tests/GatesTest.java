@@ -56,7 +56,7 @@ final class GatesTest {
     }
 
     static void testADrainingPodStaysReadyForOneCheck() {
-        var draining = new Scene(3).revision("a", 1, 2, 3).flags(Set.of(Flag.values()), 1).since(Condition.WRITES_FAIL, 90).since(Condition.READY, 600);
+        var draining = new Scene(3).revision("a", 1, 2, 3).flags(Set.of(Flag.values()), 1).since(Condition.WRITES_FAIL, 240).since(Condition.READY, 600);
         equal(new Gates(false, true, true), draining.since(Condition.IDLE, 11).gates());
         equal(ONLY_ROLLOUT, draining.since(Condition.IDLE, 12).gates());
     }
