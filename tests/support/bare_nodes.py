@@ -12,9 +12,9 @@ import pytest
 from servers import reserve_port
 
 NODE_JAR = os.environ.get("AETHER_NODE_JAR", "")
+HAS_RC4 = bool(NODE_JAR) and os.environ.get("AETHER_NODE_RELEASE") == "1.0.0-rc4"
 NEEDS_RC4 = pytest.mark.skipif(
-    not NODE_JAR or os.environ.get("AETHER_NODE_RELEASE") != "1.0.0-rc4",
-    reason="AETHER_NODE_JAR is not a node of AETHER_NODE_RELEASE=1.0.0-rc4",
+    not HAS_RC4, reason="AETHER_NODE_JAR is not a node of AETHER_NODE_RELEASE=1.0.0-rc4"
 )
 APPLICATION = Path(__file__).parents[1] / "integration/runtime/application"
 JAVA_OPTIONS = (

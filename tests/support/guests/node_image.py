@@ -6,13 +6,15 @@ import shutil
 import tarfile
 from pathlib import Path
 
+from bare_nodes import HAS_RC4
 from containers import FAKES, USER_ID
 
 from guests.guest import IMAGES
 from guests.network import Network
 
 NODE_JAR = os.environ.get("AETHER_NODE_JAR")
-FRUGAL_JAVA = "-XX:TieredStopAtLevel=1 -XX:-UseZGC -XX:-UseG1GC -XX:+UseSerialGC"
+COLLECTOR = "-XX:+UseG1GC" if HAS_RC4 else "-XX:-UseG1GC -XX:+UseSerialGC"
+FRUGAL_JAVA = f"-XX:TieredStopAtLevel=1 -XX:-UseZGC {COLLECTOR}"
 """Several guests share the host's CPUs."""
 LOG_UNTIL_EXIT = "-Dlog4j2.shutdownHookEnabled=false"
 """Log4j's shutdown hook races with Aether's, and would often drop the line that shows a graceful stop."""

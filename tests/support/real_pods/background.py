@@ -84,7 +84,9 @@ def greet(host: str, key: str) -> int | str:
 
 
 @contextmanager
-def traffic(host: str, key: str, *, port: int = 8070) -> Iterator[Counter[int | str]]:
+def traffic(
+    host: str, key: str, *, port: int = 8070, path: str = "/hello/you"
+) -> Iterator[Counter[int | str]]:
     """Send ten requests a second on kept connections, even if earlier ones hang, and count the results."""
     results: Counter[int | str] = Counter()
     failed_at: list[str] = []
@@ -92,7 +94,7 @@ def traffic(host: str, key: str, *, port: int = 8070) -> Iterator[Counter[int | 
 
     def call(pool: KeptConnections) -> None:
         sent_at = time.strftime("%T")
-        result = pool.get(f"http://{host}:{port}/hello/you")
+        result = pool.get(f"http://{host}:{port}{path}")
         results.update([result])
         if result != HTTPStatus.OK:
             failed_at.append(sent_at)

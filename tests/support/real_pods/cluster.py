@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
+from bare_nodes import HAS_RC4
 from control_plane import SERVICE_RANGE, connect, control_plane, wait_until
 from guests.guest import IMAGES
 from guests.node_image import push_node_image
@@ -18,7 +19,7 @@ from real_pods.background import STORAGE_CLASS, provide_local_volumes, repeating
 from real_pods.image import ImageArchive
 from real_pods.isolation import control_group, private_network
 
-IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-alpha"
+IMAGE = f"ghcr.io/pragmaticalabs/aether-node:1.0.0-{'rc4' if HAS_RC4 else 'alpha'}"
 ROUTER = "10.0.0.1"
 CNI_PLUGINS = "/usr/lib/cni"
 TOOLS = (
