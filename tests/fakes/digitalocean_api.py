@@ -172,12 +172,13 @@ DOMAIN: Final = {"name": "example.com", "ttl": 1800, "zone_file": ""}
 TEAM: Final = "99525feb-0000-4000-8000-000000000001"
 UNIQUE_NAMES: Final = {"certificates", "node_pools", "projects", "vpcs"}
 """The specification does not say so of node pools, so the fake may be stricter than DigitalOcean."""
-CONDITIONS: Document = {"boot_seconds": 0, "failing": "(?!)"}
+CONDITIONS: Document = {"boot_seconds": 0, "failing": "(?!)", "deleting_reads": 1}
 """How long a Droplet is `new`, and a pattern of the requests that fail, such as `POST droplets`. A Droplet is then
-`active` whatever its node does, because the status is only that of the VM."""
+`active` whatever its node does, because the status is only that of the VM. `deleting_reads` is how often a deleted
+autoscale pool is still found."""
 CREATED_AT: dict[str, float] = {}
-DELETING: dict[str, Document] = {}
-"""Deleted autoscale pools that the next read still finds."""
+DELETING: dict[str, list[Document]] = {}
+"""For each deleted autoscale pool, what the next reads still find."""
 NUMBERS: Final = count(1000)
 
 RESOURCES: dict[str, dict[str, Document]] = {}
@@ -479,7 +480,9 @@ class Api(BaseHTTPRequestHandler):
             return
         # Source: https://github.com/digitalocean/terraform-provider-digitalocean/issues/1605
         if collection == "droplets/autoscale" and id_ in RESOURCES.get(collection, {}):
-            DELETING[id_] = RESOURCES[collection][id_] | {"status": "deleting"}
+            DELETING[id_] = [RESOURCES[collection][id_] | {"status": "deleting"}] * CONDITIONS[
+                "deleting_reads"
+            ]
         RESOURCES.get(collection, {}).pop(id_, None)
         self.respond()
 
@@ -496,8 +499,8 @@ class Api(BaseHTTPRequestHandler):
                 kind == "droplets" and time.monotonic() < CREATED_AT[id_] + CONDITIONS["boot_seconds"]
             )
             self.respond({self.name_of(kind): found[id_] | ({"status": "new"} if is_booting else {})})
-        elif id_ in DELETING:
-            self.respond({self.name_of(kind): DELETING.pop(id_)})
+        elif DELETING.get(id_):
+            self.respond({self.name_of(kind): DELETING[id_].pop()})
         elif id_ and kind == "droplets/autoscale":  # the provider matches on this message
             self.reject(404, f"autoscale group with id {id_} not found")
         elif id_:

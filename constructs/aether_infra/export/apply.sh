@@ -9,6 +9,6 @@ for module in . workload; do
         initialize "$module"
         protect=$(applied_protect "$module")
         [ "$protect" != false ] || lift_guards "$module"
-        run_terraform "$module" apply -var-file=aether.tfvars "$@"
+        run_to_end "$module" apply -var-file=aether.tfvars "$@"
     fi
 done

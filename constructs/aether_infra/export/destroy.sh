@@ -30,6 +30,6 @@ done
 for module in workload .; do
     if [ -d "$module" ]; then
         lift_guards "$module"
-        run_terraform "$module" destroy -var-file=aether.tfvars "$@"
+        run_to_end "$module" destroy -var-file=aether.tfvars "$@"
     fi
 done

@@ -47,6 +47,30 @@ lift_guards() {
     cp "$1/files/lift-guards.tf" "$1/unprotected_override.tf"
 }
 
+# Run `apply` or `destroy`, and continue after a deletion that the provider has wrongly reported as failed.
+run_to_end() {
+    run_terraform "$@" || { await_pool "$1" && run_terraform "$@"; }
+}
+
+# Wait while DigitalOcean deletes the Droplets' autoscale pool, and succeed once it is gone. The provider fails as soon as
+# the pool reports `deleting`: https://github.com/digitalocean/terraform-provider-digitalocean/issues/1605
+await_pool() {
+    grep -q digitalocean/digitalocean "$1/versions.tf" || return
+    pool=$("$terraform" -chdir="$1" state list | grep '^digitalocean_droplet_autoscale\.') || return
+    pauses=0
+    while [ "$pauses" -lt 40 ]; do
+        drift=$("$terraform" -chdir="$1" plan -refresh-only -input=false -no-color -var-file=aether.tfvars -target="$pool") || return
+        case $drift in
+        *"# $pool has been deleted"*) return 0 ;;
+        *'"deleting"'*) echo "DigitalOcean has accepted the deletion of the autoscale pool, despite that error. Waiting" >&2 ;;
+        *) return 1 ;;
+        esac
+        sleep 15
+        pauses=$((pauses + 1))
+    done
+    return 1
+}
+
 # Run `apply` or `destroy`. A hangup or a broken pipe would kill Terraform, and after a second interrupt it exits without
 # saving the state. So it runs in a session of its own, where it gets only the first signal. Later ones end its providers,
 # because that of Kubernetes ignores an interrupt while it waits for pods. Terraform handles that like any failed operation.
