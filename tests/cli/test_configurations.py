@@ -66,6 +66,19 @@ def test_init_accepts_unquoted_values(capsys: pytest.CaptureFixture[str]) -> Non
         assert message in capsys.readouterr().err
 
 
+def test_init_gives_each_registry_on_digitalocean_another_name(capsys: pytest.CaptureFixture[str]) -> None:
+    def name_registry(*options: str) -> str:
+        assert run(["init", "--cloud", "digitalocean", "--name", "shop", "--yes", "--force", *options]) == 0
+        return str(load_config(Path("aether.toml")).raw_value("cloud.digitalocean.registry_name"))
+
+    first, second = name_registry(), name_registry()
+    assert first != second
+    assert first.startswith("shop-")
+    assert name_registry("--registry-name", "acme") == "acme"
+    assert run(["init", "--cloud", "digitalocean", "--create-registry=false", "--yes", "--force"]) == 2
+    assert "registry_name: is required" in capsys.readouterr().err
+
+
 def test_init_suggests_workers() -> None:
     assert run(["init", "--cloud", "kubernetes", "--yes"]) == 0
     file = Path("aether.toml")

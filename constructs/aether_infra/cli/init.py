@@ -22,6 +22,7 @@ from aether_infra.cli.bundled import ROOT, read_demo
 from aether_infra.cli.options import CLOUD_NAME, FILE, load_preflight, output_option
 from aether_infra.clouds import CLOUDS, SECTIONS, load_config_text
 from aether_infra.cluster.aether_versions import DEFAULT_IMAGE, DEFAULT_RELEASE
+from aether_infra.cluster.names import explain_cluster_name
 from aether_infra.cluster.networks import is_private
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.checks import Check, network
@@ -125,6 +126,7 @@ def command(
         preset |= STAGING_DATABASE if staging else {AWS_DATABASE: {}}
     given = preset | given | ask_questions(class_, preflight, given, preset, ask=ask)
     given.setdefault("cloud.image", DEFAULT_IMAGE)  # so that a later default does not upgrade Aether
+    given = name_registry(cloud, given) | given
     compute = given.get(f"cloud.{cloud}.compute", keys_of(class_)["compute"].default)
     if ask and "cloud.domain" not in given and gets_https_from_domain(cloud, given):
         given |= ask_for_domain()
@@ -152,6 +154,17 @@ def choose_cloud(cloud: str | None, *, staging: bool, database: bool, ask: bool)
     if not cloud and not ask:
         raise click.UsageError(f"--cloud is missing: {', '.join(CLOUDS)}")
     return cloud or str(click.prompt("Cloud", type=CLOUD_NAME, default="aws"))
+
+
+def name_registry(cloud: str, given: Mapping[str, Any]) -> dict[str, str]:
+    """Return a name for a new registry on DigitalOcean, where all accounts share one namespace."""
+    if cloud != "digitalocean" or given.get("cloud.digitalocean.create_registry") is False:
+        return {}
+    cluster = str(given.get("cluster.name", keys_of(ClusterConfig)["name"].default))
+    prefix = (
+        "aether" if explain_cluster_name(cluster) else cluster
+    )  # An invalid name gets only its own error.
+    return {"cloud.digitalocean.registry_name": f"{prefix}-{uuid4().hex[:8]}"}
 
 
 def read_staging(given: Mapping[str, Any]) -> dict[str, Any]:

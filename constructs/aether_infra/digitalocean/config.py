@@ -123,7 +123,8 @@ class DigitaloceanConfig(CloudSection):
             r"[a-z][a-z0-9-]{1,61}[a-z0-9]", "3 to 63 lowercase letters, digits and hyphens", "aether-images"
         ),
     )
-    """Globally unique name of the account's container registry. Default: `<cluster>`."""
+    """Globally unique name of the account's container registry. `init` writes one with a random suffix. Default:
+    `<cluster>`."""
     registry_tier: RegistryTier = key("basic", needs="create_registry")
     """Subscription tier of the new registry."""
     create_registry: bool = key(default=True)
