@@ -19,6 +19,7 @@ from aether_infra.clouds import SECTIONS
 from aether_infra.config.keys import REQUIRED, keys_of
 from configs import BASIC_EXAMPLES
 
+GOOGLES_BACKENDS = {"google_compute_backend_service", "kubernetes_manifest"}
 GOOGLES_OWN = {"35.191.0.0/16", "130.211.0.0/22", "35.235.240.0/20", "209.85.152.0/22", "209.85.204.0/22"}
 """The proxies, health checks and tunnels. Source: https://cloud.google.com/load-balancing/docs/firewall-rules"""
 
@@ -61,9 +62,13 @@ def list_sources(type_: str, block: dict[str, Any]) -> list[Any]:  # noqa: C901,
 
 
 def find_internet_clients(stacks: dict[str, Any]) -> Iterator[str]:
+    types = {type_ for stack in stacks.values() for type_ in stack["resource"]}
+    has_frontend = types & {"google_compute_global_forwarding_rule", "kubernetes_ingress_v1"}
     for stack in stacks.values():
         for type_, blocks in stack["resource"].items():
             for block in blocks.values():
+                if type_ in GOOGLES_BACKENDS and not has_frontend:
+                    continue
                 text = json.dumps(list_sources(type_, block)).replace('"*"', '"0.0.0.0/0"')
                 for cidr in set(re.findall(r"\d+\.\d+\.\d+\.\d+/\d+|::/0", text)) - GOOGLES_OWN:
                     if cidr.endswith("/0") or ip_network(cidr).is_global:

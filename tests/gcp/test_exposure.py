@@ -44,10 +44,10 @@ def find_spec(workload: dict[str, Any], kind: str) -> Any:
 @pytest.mark.further
 def test_vms_admit_nobody_until_a_domain_opens_the_same_load_balancer(synthesize: Synthesize) -> None:
     closed, opened = synthesize(VM), synthesize(VM + DOMAIN)
-    assert list_admitted(closed["gcp"]) == [NOBODY]
-    [service] = resources(closed["gcp"], "google_compute_backend_service")
-    assert service["security_policy"].startswith("${google_compute_security_policy.")
-    assert list_deleted(closed, opened) == ["google_compute_security_policy"]
+    assert not resources(closed["gcp"], "google_compute_global_forwarding_rule")
+    for each in (closed, opened):
+        assert not resources(each["gcp"], "google_compute_security_policy")
+    assert list_deleted(closed, opened) == []
 
     [proxy] = resources(opened["gcp"], "google_compute_target_http_proxy")
     url_map = opened["gcp"]["resource"]["google_compute_url_map"][name_of(proxy["url_map"])]
@@ -59,13 +59,15 @@ def test_vms_admit_nobody_until_a_domain_opens_the_same_load_balancer(synthesize
 
 @pytest.mark.further
 def test_gke_admits_nobody_until_its_workload_redirects(synthesize: Synthesize) -> None:
-    """The stack `gcp` is deployed first, while GKE still uses the policy, which Google then cannot delete."""
     closed, opened = synthesize(GKE), synthesize(GKE + DOMAIN)
-    assert list_admitted(closed["gcp"]) == [NOBODY]
-    [policy] = resources(opened["gcp"], "google_compute_security_policy")
-    assert find_spec(closed["gcp-workload"], "BackendConfig")["securityPolicy"] == {"name": policy["name"]}
+    assert not resources(closed["gcp-workload"], "kubernetes_ingress_v1")
+    assert resources(opened["gcp-workload"], "kubernetes_ingress_v1")
     assert list_deleted(closed, opened) == []
-    assert policy["lifecycle"]["ignore_changes"] == ["rule"]
+    for each in (closed, opened):
+        # The stack `gcp` is deployed first, while GKE may still use a policy, which Google then cannot delete.
+        [policy] = resources(each["gcp"], "google_compute_security_policy")
+        assert policy["count"].endswith(".input.was_created ? 1 : 0}")
+        assert policy["lifecycle"]["ignore_changes"] == ["rule"]
     assert find_spec(opened["gcp-workload"], "BackendConfig")["securityPolicy"] == {"name": ""}
     assert find_spec(opened["gcp-workload"], "FrontendConfig")["redirectToHttps"] == {"enabled": True}
 
@@ -102,6 +104,13 @@ def test_the_management_api_takes_only_private_ranges(text: str, tunnel: str) ->
     with pytest.raises(ConfigError, match=f"management_cidrs.*{tunnel}.*private ranges.*key rotate"):
         load_config_text(text)
     load_config_text(text.replace(OFFICE, "10.0.0.0/8"))
+
+
+@pytest.mark.further
+def test_a_closed_load_balancer_in_your_own_stack_has_a_policy_for_your_ingress() -> None:
+    app = Testing.app()
+    add_front(add_stack(app, "shop"), allowed_cidrs=[NOBODY])
+    assert list_admitted(render_app(app)["shop"]) == [NOBODY]
 
 
 def add_front(stack: TerraformStack, **arguments: Any) -> gcp.LoadBalancer:

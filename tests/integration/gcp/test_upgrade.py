@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from typing import Any
 
 import httpx
 import pytest
@@ -27,20 +28,24 @@ cloud.gcp.project = "my-project"
 """
 
 
+def synthesize_with(release: str, directory: Path) -> dict[str, Any]:
+    if not has_release(release):
+        pytest.skip(NO_HISTORY)
+    extract_release(release, directory, "constructs", "apps/synth.py")
+    (directory / "aether.toml").write_text(CONFIG, "utf-8")
+    environment = os.environ | {"PYTHONPATH": "constructs", "CDKTF_OUTDIR": "out"}
+    command = [sys.executable, "apps/synth.py"]
+    subprocess.run(command, cwd=directory, env=environment, timeout=TIMEOUT_SECONDS, check=True)
+    return dict(json.loads((directory / "out/stacks/gcp/cdk.tf.json").read_bytes()))
+
+
 @pytest.mark.weekly
 @pytest.mark.timeout(1800)
 def test_the_upgrade_keeps_the_address_and_revokes_the_shared_grant(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    if not has_release(RELEASE):
-        pytest.skip(NO_HISTORY)
     mirror = find_mirror("hashicorp/google/6.*")
-    extract_release(RELEASE, tmp_path, "constructs", "apps/synth.py")
-    (tmp_path / "aether.toml").write_text(CONFIG, "utf-8")
-    environment = os.environ | {"PYTHONPATH": "constructs", "CDKTF_OUTDIR": "out"}
-    command = [sys.executable, "apps/synth.py"]
-    subprocess.run(command, cwd=tmp_path, env=environment, timeout=TIMEOUT_SECONDS, check=True)
-    released = json.loads((tmp_path / "out/stacks/gcp/cdk.tf.json").read_bytes())
+    released = synthesize_with(RELEASE, tmp_path)
 
     def upgrade(text: str) -> str:
         stack = point_at_fake(synthesized_stacks(text)["gcp"], google)
@@ -61,3 +66,33 @@ def test_the_upgrade_keeps_the_address_and_revokes_the_shared_grant(
         output = upgrade(f'{CONFIG}cloud.domain = "shop.acme.io"')
         assert "# google_compute_global_address" not in output
         assert list_readers() == ["shop-secret-sync"]
+
+
+@pytest.mark.weekly
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("release", ["", "0.15.0"])
+def test_only_a_gke_cluster_that_has_had_a_security_policy_keeps_one(
+    release: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The workload stack is deployed later, so GKE may still use the policy."""
+    mirror = find_mirror("hashicorp/google/6.*")
+    opened = f'{CONFIG}cloud.domain = "shop.acme.io"\n'
+
+    def apply(stack: dict[str, Any]) -> int:
+        apply_stack(tmp_path, point_at_fake(stack, google), mirror, is_checked=False)
+        (tmp_path / "applied.json").unlink()  # A prediction cannot know the cluster's history.
+        resources = httpx.put(f"{google}/fake", json={}, timeout=60).json()["resources"]
+        return sum("/securityPolicies/" in each for each in resources)
+
+    with run_emulator(ROOT / "tests/fakes/gcp_api.py", tmp_path / "emulator.log") as google:
+        monkeypatch.setenv("HTTPS_PROXY", google)
+        if release:
+            assert apply(synthesize_with(release, tmp_path)) == 1
+            address = terraform(tmp_path, "output", "application_url")
+            assert apply(synthesized_stacks(CONFIG)["gcp"]) == 1
+            assert terraform(tmp_path, "output", "application_url") == address
+        else:
+            restricted = f'{opened}cloud.gcp.allowed_cidrs = ["198.51.100.0/24"]'
+            counts = [apply(synthesized_stacks(each)["gcp"]) for each in (CONFIG, opened, restricted, opened)]
+            assert counts == [0, 0, 1, 1]
+        terraform(tmp_path, "destroy", "-auto-approve", "-parallelism=32")

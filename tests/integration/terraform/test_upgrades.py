@@ -52,6 +52,10 @@ OKE_PORT_80 = re.compile(r"oci_core_network_security_group_security_rule\..*-loa
 """Removed on purpose with `tls_secret`, where the load balancer listens only on port 443."""
 GKE_SHARED_GRANTS = re.compile(r"google_secret_manager_secret_iam_member\.nodes_(aether-bindings_)?read-")
 """Other GKE clusters could use them. `tests/integration/gcp/test_upgrade.py` shows the grants that replace them."""
+GOOGLE_FRONTEND = re.compile(
+    r"google_compute_(global_forwarding_rule|security_policy|target_http_proxy|url_map)\.|kubernetes_ingress_v1\."
+)
+"""Removed on purpose where it only rejected every request."""
 IN_CI = {"0.1.0", PREVIOUS}
 
 
@@ -75,6 +79,8 @@ def test_an_upgrade_loses_nothing(version: str, example: str) -> None:
         removed.append(PUBLIC_MANAGEMENT)
     if getattr(section, "tls_secret", None):
         removed.append(OKE_PORT_80)
+    if section.cloud == "gcp" and section.is_closed_by_default:
+        removed.append(GOOGLE_FRONTEND)
     if section.compute == "gke":
         removed.append(GKE_SHARED_GRANTS)
 

@@ -100,6 +100,12 @@ def _add_application_backends(scope: Construct, load_balancer: LoadBalancer, bac
             for id_, group in backends.groups.items()
         ],
     )
+    if not load_balancer._is_closed:  # noqa: SLF001
+        _add_frontends(scope, load_balancer, service)
+
+
+def _add_frontends(scope: Construct, load_balancer: LoadBalancer, service: ComputeBackendService) -> None:
+    name = load_balancer.name
     url_map = ComputeUrlMap(scope, "url-map", name=name, default_service=service.id)
     http_url_map = url_map.id
     https: list[ITerraformDependable] = []

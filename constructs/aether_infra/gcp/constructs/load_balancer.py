@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Final, Unpack
 
-from cdktf import TerraformLocal, TerraformResourceLifecycle
+from cdktf import TerraformLocal, TerraformResourceLifecycle, Token
 from cdktf_cdktf_provider_google.compute_address import ComputeAddress
 from cdktf_cdktf_provider_google.compute_global_address import ComputeGlobalAddress
 from cdktf_cdktf_provider_google.compute_managed_ssl_certificate import ComputeManagedSslCertificate
@@ -15,7 +15,7 @@ from cdktf_cdktf_provider_google.compute_ssl_policy import ComputeSslPolicy
 from constructs import Construct
 
 from aether_infra.cluster.names import resource_name
-from aether_infra.cluster.networks import ANYWHERE
+from aether_infra.cluster.networks import ANYWHERE, NOBODY
 from aether_infra.cluster.tokens import as_reference, is_unknown
 from aether_infra.config.checks import network as ipv4_network
 from aether_infra.gcp.config import DEFAULTS
@@ -23,7 +23,7 @@ from aether_infra.gcp.constructs.dns import Domain
 from aether_infra.gcp.constructs.network import AnyNetwork
 from aether_infra.terraform.argument_checks import check_items
 from aether_infra.terraform.builtin import DataResource
-from aether_infra.terraform.component import Component, MetaArguments
+from aether_infra.terraform.component import Component, MetaArguments, is_own_stack
 from aether_infra.terraform.protection import add_protection
 from aether_infra.terraform.replacement import UNIQUE_SUFFIX
 from aether_infra.terraform.signature import validated
@@ -111,7 +111,11 @@ class LoadBalancer(Component):
             self.ssl_policy = ComputeSslPolicy(
                 self, "ssl-policy", name=name, profile="MODERN", min_tls_version="TLS_1_2"
             )
-        self.security_policy = None if ANYWHERE in allowed_cidrs else self._add_security_policy(allowed_cidrs)
+        # Many new projects have no quota for Cloud Armor. A team's own Ingress, however, relies on the policy.
+        self._is_closed = self.allowed_cidrs == [NOBODY] and is_own_stack(self._stack)
+        """Whether it admits nobody, because nothing listens on its address."""
+        needs_policy = not (self._is_closed or ANYWHERE in allowed_cidrs)
+        self.security_policy = self._add_security_policy(allowed_cidrs) if needs_policy else None
         self._finish(host_name)
 
     @property
@@ -136,12 +140,20 @@ class LoadBalancer(Component):
         self.served_certificates = TerraformLocal(self, "served-certificates", served).as_string
 
     def _retain_security_policy(self) -> None:
-        """Keep the policy, unused and unchanged, if all addresses are allowed.
+        """Keep the policy, unused and unchanged, in a cluster that has ever had one.
 
         Google does not delete a policy that is in use, and on GKE, a stack that is deployed later detaches it.
         """
+        # Up to version 0.15.0, every cluster had a policy, and its address had no description.
+        self.address.description = "Public address of an Aether cluster"
+        self.address.add_override("lifecycle.ignore_changes", ["description"])
+        is_older = f'${{coalesce({self.address.fqn}.description, "-") == "-"}}'
+        history = DataResource(self, "security-policy-history", input={"was_created": True})
         if not self.security_policy:
+            history.input = {"was_created": is_older}
+            history.lifecycle = TerraformResourceLifecycle(ignore_changes=["input"])
             policy = self._add_security_policy(())
+            policy.count = Token.as_number(f"${{{history.fqn}.input.was_created ? 1 : 0}}")
             policy.lifecycle = TerraformResourceLifecycle(create_before_destroy=True, ignore_changes=["rule"])
 
     def _add_security_policy(self, allowed_cidrs: Sequence[str]) -> ComputeSecurityPolicy:
