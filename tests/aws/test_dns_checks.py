@@ -26,6 +26,11 @@ CERTIFICATE = 'certificate_arn = "arn:aws:acm:us-west-2:123456789012:certificate
 VPC = (
     'vpc_id = "vpc-01234567"\nprivate_subnet_ids = ["subnet-0123456a", "subnet-0123456b"]\nallowed_cidrs = []'
 )
+OWN_ROLES = "".join(
+    f'{name}_role = "arn:aws:iam::123456789012:role/own"\n'
+    for name in ("execution", "task", "rollout", "flow_logs")
+)
+"""With these keys, Terraform manages the validation records."""
 OWN_TAGS = {"Tags": [{"Key": "aether-cluster", "Value": "shop"}]}
 type Check = Callable[..., list[str]]
 
@@ -115,12 +120,15 @@ def test_certificates_that_need_the_record_are_named(
         "aws acm list-tags-for-certificate": tags,
     }
     assert (
-        "also renew example.net (arn:other)" in check('region = "us-east-1"', answers=answers)[-1]
+        "also renew example.net (arn:other)"
+        in check(f'region = "us-east-1"\n{OWN_ROLES}', answers=answers)[-1]
     ) == is_shared
 
 
 def test_a_denied_lookup_is_a_warning_and_stops_no_other_check(check: Check) -> None:
-    zones, certificates = check("", answers={"fail": {"aws route53 list-hosted-zones": "AccessDenied"}})
+    zones, certificates = check(
+        OWN_ROLES, answers={"fail": {"aws route53 list-hosted-zones": "AccessDenied"}}
+    )
     assert zones.startswith("warning  DNS zones: not checked")
     assert certificates.startswith(
         "ok       validation records that no other certificate in us-west-2 or us-east-1"

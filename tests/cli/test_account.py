@@ -69,6 +69,7 @@ ANSWERS: dict[str, Any] = {
     "gcloud compute regions describe us-central1": {
         "quotas": [{"metric": "CPUS", "limit": 16.0}, {"metric": "SSD_TOTAL_GB", "limit": 250.0}]
     },
+    "gcloud compute project-info describe": {"quotas": [{"metric": "SECURITY_POLICIES", "limit": 0.0}]},
     "gcloud billing projects describe shop-prod": {"billingEnabled": False},
     "gcloud billing projects describe my-project": {"billingEnabled": True},
     "kubectl get storageclasses": {"items": [{"metadata": {"name": "fast"}}]},
@@ -296,6 +297,23 @@ def test_an_existing_subnet_needs_egress(cloud: str, bin_directory: Path) -> Non
         (bin_directory / "answers.json").write_text(json.dumps(ANSWERS | SUBNETS | dict(step)), "utf-8")
         results += re.findall(r"(\w+) +egress of", "\n".join(map(str, preflight.check_account())))
     assert results == ["warning", "ok"]
+
+
+@pytest.mark.further
+@pytest.mark.parametrize("compute", ["gke", "vm"])
+def test_only_a_range_of_clients_needs_cloud_armor(compute: str, synthesize: Any) -> None:
+    def check(text: str) -> list[str]:
+        preflight = load_preflight(load_config_text(text).section("gcp"))
+        preflight.stack = synthesize(text)["gcp"]
+        return [str(each) for each in preflight.check_account() if "SECURITY" in each.name]
+
+    text = '[cloud.gcp]\nproject = "my-project"\n' + ('compute = "vm"\n' if compute == "vm" else "")
+    domain = '[cloud]\ndomain = "shop.acme.io"\n'
+    [problem] = check(f'{text}allowed_cidrs = ["198.51.100.0/24"]\n{domain}')
+    assert re.fullmatch(
+        "MISSING  quota of 0 SECURITY_POLICIES: .*allowed_cidrs.* or remove that key", problem
+    )
+    assert check(text + domain) == check(text) == []
 
 
 def test_the_free_plan_cannot_launch_the_default_instances(bin_directory: Path, synthesize: Any) -> None:

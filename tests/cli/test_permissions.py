@@ -10,6 +10,7 @@ from typing import Any
 import cloud_cli
 import iam
 import pytest
+from doc_pages import ROOT, blocks
 from gcp_resource_manager import ResourceManager
 
 from aether_infra.aws.remote.preflight import AwsPreflight
@@ -54,7 +55,7 @@ def doctor(
 def aws(caller: str, principal: str, *denied: str) -> dict[str, Any]:
     results = [
         {"EvalActionName": name, "EvalDecision": "implicitDeny" if name in denied else "allowed"}
-        for name in " ".join(AwsPreflight.permissions.values()).split()
+        for name in [*" ".join(AwsPreflight.permissions.values()).split(), "s3:CreateBucket"]
     ]
     arn = f"arn:aws:iam::123456789012:{principal}"
     return {
@@ -103,6 +104,15 @@ def test_missing_permissions_are_reported(
     doctor: Doctor, text: str, answers: dict[str, Any], missing: str
 ) -> None:
     assert f"not granted: {missing}" in doctor(text, answers)
+
+
+def test_an_account_that_may_create_no_bucket_follows_the_manual(doctor: Doctor, synthesize: Any) -> None:
+    answers = aws("iam:user/ann", "user/ann", "s3:CreateBucket")
+    line = doctor('[cloud.aws]\nbundle_bucket = "artifacts"', answers)
+    assert "s3:CreateBucket. To create no bucket, set access_logs_bucket or access_logs = false in" in line
+    [remedy] = [each for each in blocks(ROOT / "docs/clouds/aws.md", "toml") if "bundle_bucket" in each]
+    assert doctor(remedy, answers).startswith("ok")
+    assert "aws_s3_bucket" not in synthesize(remedy)["aws"]["resource"]
 
 
 @pytest.mark.parametrize("text", ["[cloud.aws]", AZURE, GCP, "[cloud.digitalocean]", "[cloud.kubernetes]"])

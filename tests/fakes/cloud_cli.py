@@ -56,12 +56,12 @@ COMMANDS = {
     "aws ec2 describe-dhcp-options": {"--dhcp-options-ids", "--region", "--output"},
     "aws ec2 authorize-security-group-ingress": {"--group-id", "--ip-permissions"},
     "aws ec2 create-security-group": {"--vpc-id", "--group-name", "--description", "--query", "--output"},
-    "aws ec2 describe-security-groups": {"--filters", "--query", "--region", "--output"},
+    "aws ec2 describe-security-groups": {"--group-ids", "--filters", "--query", "--region", "--output"},
     "aws ec2 delete-security-group": {"--group-id", "--region", "--output"},
     "aws ec2 delete-vpc-endpoints": {"--vpc-endpoint-ids", "--region", "--output"},
     "aws ec2 describe-network-acls": {"--filters", "--region", "--output"},
-    "aws ec2 describe-subnets": {"--filters", "--query", "--region", "--output"},
-    "aws ec2 describe-managed-prefix-lists": {"--filters", "--query"},
+    "aws ec2 describe-subnets": {"--subnet-ids", "--filters", "--query", "--region", "--output"},
+    "aws ec2 describe-managed-prefix-lists": {"--prefix-list-ids", "--region", "--output", "--filters", "--query"},
     "aws rds create-db-instance": {
         "--db-instance-identifier", "--engine", "--db-instance-class", "--db-name", "--master-username",
         "--master-user-password", "--db-subnet-group-name", "--vpc-security-group-ids", "--no-publicly-accessible",
@@ -105,9 +105,24 @@ COMMANDS = {
     "aws secretsmanager get-secret-value": {
         "--secret-id", "--version-stage", "--version-id", "--region", "--output",
     },
-    "aws ssm get-parameter": {"--name", "--with-decryption", "--region", "--output"},
+    "aws ssm get-parameter": {"--query", "--name", "--with-decryption", "--region", "--output"},
     "aws ssm start-session": {"--target", "--document-name", "--parameters", "--region"},
+    "aws acm describe-certificate": {"--certificate-arn", "--region", "--output"},
+    "aws dynamodb describe-table": {"--table-name", "--region", "--output"},
+    "aws ec2 describe-images": {"--image-ids", "--region", "--output"},
+    "aws ecr describe-repositories": {"--registry-id", "--repository-names", "--region", "--output"},
+    "aws iam get-policy": {"--policy-arn", "--region", "--output"},
+    "aws iam get-user": {"--user-name", "--region", "--output"},
+    "aws kms describe-key": {"--key-id", "--region", "--output"},
+    "aws s3api head-bucket": {"--bucket", "--region", "--output"},
+    "aws secretsmanager describe-secret": {"--secret-id", "--region", "--output"},
+    "aws sns get-topic-attributes": {"--topic-arn", "--region", "--output"},
+    "aws wafv2 get-web-acl": {"--scope", "--name", "--id", "--region", "--output"},
     # https://learn.microsoft.com/en-us/cli/azure/reference-index
+    "az ad group show": {"--group", "--output"},
+    "az storage account check-name": {"--name", "--output"},
+    "az storage container exists": {"--auth-mode", "--account-name", "--name", "--output"},
+    "az vm image show": {"--subscription", "--location", "--urn", "--output"},
     "az acr login": {"--name", "--expose-token", "--query", "--subscription", "--output"},
     "az aks get-credentials": {"--name", "--resource-group", "--subscription", "--file"},
     "az account show": {"--subscription", "--output"},
@@ -122,7 +137,7 @@ COMMANDS = {
     "az keyvault list": {"--resource-group", "--query", "--output"},
     "az resource list": {"--tag", "--resource-type", "--subscription", "--output"},
     "az resource show": {"--ids", "--subscription", "--output"},
-    "az keyvault secret show": {"--id", "--subscription", "--output"},
+    "az keyvault secret show": {"--query", "--id", "--subscription", "--output"},
     "az keyvault set-policy": {"--name", "--object-id", "--secret-permissions"},
     "az network vnet subnet show": {"--ids", "--subscription", "--output"},
     "az network route-table show": {"--ids", "--subscription", "--output"},
@@ -142,6 +157,12 @@ COMMANDS = {
     "az vm list-skus": {"--location", "--size", "--subscription", "--output"},
     "az vm list-usage": {"--location", "--subscription", "--output"},
     # https://docs.digitalocean.com/reference/doctl/reference/
+    "doctl compute certificate list": {"--output"},
+    "doctl compute image get": {"--output"},
+    "doctl compute ssh-key get": {"--output"},
+    "doctl projects get": {"--output"},
+    "doctl registry get": {"--output"},
+    "doctl vpcs get": {"--output"},
     "doctl account get": {"--output"},
     "doctl compute domain list": {"--output"},
     "doctl kubernetes cluster kubeconfig show": set(),
@@ -164,6 +185,15 @@ COMMANDS = {
     "doctl vpcs update": {"--default"},
     # https://cloud.google.com/sdk/gcloud/reference
     "gcloud auth application-default print-access-token": {"--quiet"},
+    "gcloud compute images describe": {"--project", "--format", "--quiet"},
+    "gcloud compute images describe-from-family": {"--project", "--format", "--quiet"},
+    "gcloud compute networks describe": {"--project", "--format", "--quiet"},
+    "gcloud compute ssl-certificates describe": {"--global", "--project", "--format", "--quiet"},
+    "gcloud dns managed-zones describe": {"--project", "--format", "--quiet"},
+    "gcloud iam service-accounts describe": {"--project", "--format", "--quiet"},
+    "gcloud kms keys describe": {"--project", "--format", "--quiet"},
+    "gcloud secrets versions describe": {"--project", "--format", "--quiet"},
+    "gcloud storage buckets describe": {"--project", "--format", "--quiet"},
     "gcloud auth print-access-token": {"--project", "--quiet"},
     "gcloud billing projects describe": {"--project", "--format", "--quiet"},
     "gcloud compute addresses list": {"--filter", "--project", "--format", "--quiet"},
@@ -180,6 +210,7 @@ COMMANDS = {
     "gcloud container get-server-config": {"--location", "--project", "--format", "--quiet"},
     "gcloud logging read": {"--bucket", "--location", "--view", "--project", "--format", "--quiet"},
     "gcloud secrets versions add": {"--data-file", "--project", "--format", "--quiet"},
+    "gcloud compute project-info describe": {"--project", "--format", "--quiet"},
     "gcloud compute regions describe": {"--project", "--format", "--quiet"},
     "gcloud compute start-iap-tunnel": {"--local-host-port", "--zone", "--project", "--quiet"},
     "gcloud container clusters get-credentials": {"--location", "--project", "--quiet"},
@@ -256,6 +287,11 @@ COMMANDS = {
     "oci iam region-subscription list": {"--tenancy-id", "--all", "--region", "--output"},
     "oci limits value list": {"--service-name", "--name", "--compartment-id", "--region", "--all", "--output"},
     "oci secrets secret-bundle get": {"--secret-id", "--region", "--output"},
+    "oci certs-mgmt certificate get": {"--certificate-id", "--region", "--output"},
+    "oci compute image get": {"--image-id", "--region", "--output"},
+    "oci dns zone get": {"--zone-name-or-id", "--region", "--output"},
+    "oci iam compartment get": {"--compartment-id", "--region", "--output"},
+    "oci vault secret get": {"--secret-id", "--region", "--output"},
     "oci setup config": set(),
     # https://man.openbsd.org/ssh and https://man.openbsd.org/ssh-keygen
     "ssh": {"-o", "-i", "-L", "-N"},
@@ -263,7 +299,7 @@ COMMANDS = {
 }  # fmt: skip
 """The accepted options of each command. The command lines that the package builds were checked with the parsers of
 aws 2.36, gcloud 588, az 2.91 and oci 3.95, and against the sources of doctl and of the az extensions `bastion` and
-`log-analytics` (as of 2026-12). Those for the lock, the nodes' states and `destroy` were not."""
+`log-analytics` (as of 2026-12). Those for the lock, the nodes' states, `destroy` and existing resources were not."""
 FLAGS = {"--all", "--all-namespaces", "--quiet", "--enable-secret-sync", "--force", "--with-decryption"}
 FLAGS |= {
     "--deletion-protection",
@@ -279,6 +315,7 @@ FLAGS |= {
     "--ignore-errors",
     "--ignore-not-found",
 }
+FLAGS |= {"--global"}
 FLAGS |= {"--minify", "--prefix", "--timestamps", "--tunnel-through-iap", "--overwrite", "--wait", "--yes"}
 """Options without a value."""
 LISTS = {"--action-names", "--filters", "--instance-types", "--secret-permissions", "--services", "--tasks"}
@@ -316,7 +353,7 @@ def aws_service_model(service: str) -> Any:
     from botocore.session import get_session
 
     if service not in _MODELS:
-        _MODELS[service] = get_session().get_service_model(service)
+        _MODELS[service] = get_session().get_service_model(service.removesuffix("api"))
     return _MODELS[service]
 
 

@@ -483,6 +483,11 @@ class AwsTable(CloudSection):
         return () if self.certificate_arn or self.listener_arn else self.host_names
 
     @property
+    def keeps_validation_records(self) -> bool:
+        """Whether a function creates the validation records. It needs a new role in the account of the zones."""
+        return not (self.hosted_zone_role_arn or self.has_keys_for(self.role_keys))
+
+    @property
     def has_database(self) -> bool:
         """Whether the stack creates a database."""
         return self.has_key("database") and self.compute != self.kubernetes
@@ -629,8 +634,10 @@ class AwsTable(CloudSection):
             yield from super().check_secret(path, reference)
 
     def find_shared_access(self, other: Self) -> Iterator[Problem]:
-        """Also yield the names whose certificates have the same validation record."""
+        """Also yield the names whose certificates have the same validation record, if Terraform can delete it."""
         yield from super().find_shared_access(other)
+        if self.keeps_validation_records and other.keeps_validation_records:
+            return
         theirs = set(map(validated_name, other.certificate_names))
         for name in self.certificate_names:
             is_reported = name == self.config.cloud.domain == other.config.cloud.domain

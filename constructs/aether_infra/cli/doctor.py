@@ -12,6 +12,7 @@ import click
 
 from aether_infra.aws.remote.credentials import AwsCredentials
 from aether_infra.azure.remote.preflight import LOGIN_FILES
+from aether_infra.cli.doctor_state import list_state_lookups
 from aether_infra.cli.install_cdktf import protects_states
 from aether_infra.cli.options import config_option, enter_project, load_files, load_preflight
 from aether_infra.clouds import CLOUDS
@@ -23,6 +24,7 @@ from aether_infra.errors import AetherInfraError
 from aether_infra.kubernetes.remote.api_server import KUBECTL
 from aether_infra.provisioning.terraform import terraform
 from aether_infra.remote.executables import AccessError, Executable
+from aether_infra.remote.existing_resources import check_lookups
 from aether_infra.remote.preflight import CheckResult, Credentials, Preflight, recommend, require
 from aether_infra.synth import FleetError, render_stacks
 from aether_infra.toolkit.fast_cdktf import nodejs
@@ -54,7 +56,7 @@ STATE_CREDENTIALS: Final[Mapping[str, Credentials | str]] = {
 @click.option(
     "--account",
     is_flag=True,
-    help="Also query the cloud account for permissions, quotas, DNS zones and versions.",
+    help="Also query the cloud account for permissions, quotas, versions and the resources that the file names.",
 )
 def command(files: tuple[str, ...], *, account: bool) -> int:
     r"""Check the prerequisites for a deployment, and explain how to fix any that are missing.
@@ -134,9 +136,12 @@ def check_config(config: AetherConfig, *, account: bool) -> Iterator[CheckResult
         yield from preflight.check_target()
         yield preflight.check_route()
         if account:
+            yield from check_lookups(preflight.list_lookups())
             yield from check_account(preflight)
             yield check_permissions(preflight)
     yield from check_state_credentials(config.cloud.state)
+    if account:
+        yield from check_lookups(list_state_lookups(config))
 
 
 def check_constructs(name: str) -> CheckResult:
@@ -244,5 +249,6 @@ def check_permissions(preflight: Preflight[Any]) -> CheckResult:
         granted = preflight.find_granted(needed)
     except (AccessError, HTTPException, LookupError, OSError, TypeError, ValueError) as error:
         return CheckResult(name, f"not checked: {error}. {page}", needed=False)
-    missing = ", ".join(each for each in needed if each not in granted)
-    return recommend(name, not missing, f"not granted: {missing}. {page}")
+    missing = [each for each in needed if each not in granted]
+    sentences = (f"not granted: {', '.join(missing)}", preflight.advise_on_permissions(missing), page)
+    return recommend(name, not missing, ". ".join(filter(None, sentences)))

@@ -136,6 +136,18 @@ def confirm[Hit](hits: Iterable[Hit], exists: Callable[[Hit], bool], not_found: 
 
 
 @frozen
+class Lookup:
+    """A resource that a key names."""
+
+    key: str
+    value: str
+    read: Callable[[], object]
+    """Reads the resource. It is missing if this returns something empty, or fails because it does not exist."""
+    needed: bool = True
+    """Whether a deployment fails without it."""
+
+
+@frozen
 class Obstacle:
     """A resource that a cloud service has added to the cluster's own network, and that blocks its deletion."""
 
@@ -270,6 +282,14 @@ class Preflight[Section: CloudSection]:
     def check_account(self) -> Iterator[CheckResult]:
         """Query quotas, APIs, DNS zones and supported versions."""
         raise NotImplementedError
+
+    def list_lookups(self) -> Iterable[Lookup]:
+        """List the existing resources that the configuration names, unless `check_account` reads them."""
+        return ()
+
+    def advise_on_permissions(self, missing: Sequence[str]) -> str:  # noqa: ARG002 - for subclasses
+        """Name the settings with which a deployment does not need some missing permissions, as a sentence."""
+        return ""
 
     def find_granted(self, permissions: list[str]) -> list[str]:  # noqa: ARG002 - for subclasses
         """Return the given permissions that the caller has."""

@@ -89,7 +89,7 @@ class DnsChecks:
         section = self._section
         if section.host_names:
             yield from tolerate_failure("DNS zones", self._check_zones)
-        if section.certificate_names:
+        if section.certificate_names and not section.keeps_validation_records:
             yield from tolerate_failure("other certificates", self._check_certificates)
         if section.vpc_id and not section.in_kubernetes:
             yield from tolerate_failure(f"private zones of {section.vpc_id}", self._check_node_zone)

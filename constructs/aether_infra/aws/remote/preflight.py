@@ -16,6 +16,7 @@ from aether_infra.aws.remote.credentials import AwsCredentials
 from aether_infra.aws.remote.dns_checks import DnsChecks
 from aether_infra.aws.remote.guardduty import find_guardduty_resources
 from aether_infra.aws.remote.listener_checks import check_listener, find_rule_conflict
+from aether_infra.aws.remote.lookups import list_lookups
 from aether_infra.aws.remote.network_acls import check_network_acls
 from aether_infra.aws.remote.requirement_checks import find_unmet
 from aether_infra.aws.remote.route_checks import check_prefix_lists, check_subnets
@@ -28,6 +29,7 @@ from aether_infra.remote.preflight import (
     Capacity,
     CheckResult,
     Location,
+    Lookup,
     Obstacle,
     Preflight,
     ReadDataSources,
@@ -51,7 +53,7 @@ TAGGED_SOURCES: Final = {
 }
 """Data sources that list resources by tag, each with a label, its tag argument and its result attribute. The tagging
 API is unsuitable because it also lists deleted resources."""
-STORE_BUNDLE: Final = "s3:CreateBucket s3:PutBucketVersioning s3:PutObject"
+STORE_BUNDLE: Final = "s3:PutBucketVersioning s3:PutObject"
 
 
 class AwsPreflight(Preflight[AwsConfig]):
@@ -114,13 +116,33 @@ class AwsPreflight(Preflight[AwsConfig]):
             "iam:CreateRole": section.has_keys_for(section.role_keys),
             "ec2:CreateSecurityGroup": section.has_keys_for(section.group_keys),
             "ecr:CreateRepository": section.ecr_repository_arn,
-            "s3:CreateBucket": section.bundle_bucket,
             "s3:PutBucketVersioning": section.bundle_bucket,
         }
         needed = [each for each in super().needed_permissions() if not existing.get(each)]
+        if self._list_bucket_remedies():
+            needed.append("s3:CreateBucket")
+        if section.in_kubernetes and section.certificate_names and section.keeps_validation_records:
+            needed.append("lambda:CreateFunction")
         if section.has_database:
             needed.append("rds:CreateDBInstance")
         return [*needed, "elasticloadbalancing:CreateRule"] if section.shares_load_balancer else needed
+
+    def advise_on_permissions(self, missing: Sequence[str]) -> str:
+        """Say how to deploy in an account that may create no bucket."""
+        if "s3:CreateBucket" not in missing:
+            return ""
+        return f"To create no bucket, set {', and '.join(self._list_bucket_remedies())} in [cloud.aws]"
+
+    def _list_bucket_remedies(self) -> list[str]:
+        """For each bucket that the stack creates, the settings that avoid it."""
+        section = self.section
+        is_created = {
+            "bundle_bucket": not (section.in_kubernetes or section.bundle_bucket),
+            "access_logs_bucket or access_logs = false": section.client_networks
+            and section.access_logs
+            and not section.access_logs_bucket,
+        }
+        return [remedy for remedy, applies in is_created.items() if applies]
 
     def locate(self, read_data_sources: ReadDataSources, _: DeployedCluster) -> Location:
         """Query the caller's account."""
@@ -156,6 +178,10 @@ class AwsPreflight(Preflight[AwsConfig]):
             aws = AwsCli(deployed)
             AwsAccount(aws).verify_account()
             yield from find_guardduty_resources(aws, vpc["id"])
+
+    def list_lookups(self) -> Iterator[Lookup]:
+        """List the existing resources that the configuration names."""
+        return list_lookups(self.section, self.aws)
 
     def check_account(self) -> Iterator[CheckResult]:
         """Query the caller, the DNS zones, the certificates, the quotas and the EKS versions."""

@@ -10,6 +10,7 @@ from attrs import evolve, frozen
 
 from aether_infra.azure.config import AzureConfig
 from aether_infra.azure.remote.access import AZ, KUBELOGIN, azure_cli
+from aether_infra.azure.remote.lookups import list_lookups
 from aether_infra.azure.remote.subnet import ExistingSubnet
 from aether_infra.cluster.tags import CLUSTER
 from aether_infra.remote.deployment import DeployedCluster
@@ -19,6 +20,7 @@ from aether_infra.remote.preflight import (
     CheckResult,
     Credentials,
     Location,
+    Lookup,
     Preflight,
     ReadDataSources,
     Resource,
@@ -126,6 +128,10 @@ class AzurePreflight(Preflight[AzureConfig]):
             places.append(found.get("virtualNetwork"))  # the Developer SKU has no subnet
             if any(each and f"{each['id']}/".lower().startswith(networks) for each in places):
                 yield shlex.join(["az", "resource", "delete", "--ids", bastion["id"]])
+
+    def list_lookups(self) -> Iterator[Lookup]:
+        """List the existing resources that the configuration names."""
+        return list_lookups(self.section)
 
     def check_account(self) -> Iterator[CheckResult]:
         """Query the VM sizes, the quotas, the AKS versions and an existing subnet."""

@@ -12,6 +12,7 @@ from aether_infra.cluster.tags import CLUSTER
 from aether_infra.digitalocean.config import DigitaloceanConfig
 from aether_infra.digitalocean.deployed.exchange import PROTECTED
 from aether_infra.digitalocean.remote.access import DOCTL, doctl_cli
+from aether_infra.digitalocean.remote.lookups import list_lookups
 from aether_infra.messages.progress import report
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import SSH, AccessError, Executable, ExecutableError
@@ -20,6 +21,7 @@ from aether_infra.remote.preflight import (
     CheckResult,
     Credentials,
     Location,
+    Lookup,
     Preflight,
     ReadDataSources,
     Resource,
@@ -150,6 +152,10 @@ class DigitaloceanPreflight(Preflight[DigitaloceanConfig]):
             for address, attributes in state.items()
             if address.startswith("digitalocean_vpc.") and attributes.get("default")
         }
+
+    def list_lookups(self) -> Iterator[Lookup]:
+        """List the existing resources that the configuration names."""
+        return list_lookups(self.section)
 
     def check_account(self) -> Iterator[CheckResult]:
         """Query the Droplet limit, the VPCs, the domains and the DOKS versions."""

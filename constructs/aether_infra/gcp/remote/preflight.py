@@ -12,6 +12,7 @@ from urllib.request import Request, urlopen
 from aether_infra.cluster.tags import CLUSTER, ROLE
 from aether_infra.gcp.config import GcpConfig
 from aether_infra.gcp.remote.access import GCLOUD, gcloud_cli
+from aether_infra.gcp.remote.lookups import find_host_project, list_lookups
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import SSH, Executable
 from aether_infra.remote.preflight import (
@@ -19,6 +20,7 @@ from aether_infra.remote.preflight import (
     CheckResult,
     Credentials,
     Location,
+    Lookup,
     Preflight,
     ReadDataSources,
     Resource,
@@ -97,6 +99,10 @@ class GcpPreflight(Preflight[GcpConfig]):
                     if each.get(labels, {}).get(CLUSTER) == self.name:
                         yield Resource(kind, each["name"])
 
+    def list_lookups(self) -> Iterator[Lookup]:
+        """List the existing resources that the configuration names."""
+        return list_lookups(self.section)
+
     def check_account(self) -> Iterator[CheckResult]:
         """Query the APIs, the quotas, billing and the GKE versions."""
         section = self.section
@@ -106,13 +112,14 @@ class GcpPreflight(Preflight[GcpConfig]):
             yield require(api, api in apis, f"gcloud services enable {api} --project {section.project}")
         if "compute.googleapis.com" in apis:
             yield from tolerate_failure("quotas", partial(self._check_quotas, gcloud))
+            yield from tolerate_failure("quota of Cloud Armor", partial(self._check_armor_quotas, gcloud))
         yield from tolerate_failure("billing", partial(self._check_billing, gcloud))
         if "container.googleapis.com" in apis:
             command = f"container get-server-config --location={section.region}"
             check = partial(self.check_version, lambda: gcloud(command)["validMasterVersions"])
             yield from tolerate_failure("GKE versions", check)
         if section.network and section.subnetwork:
-            yield self._check_egress(section.network, section.subnetwork)
+            yield self._check_egress(section.subnetwork)
 
     def _check_quotas(self, gcloud: Callable[[str], Any]) -> Iterator[CheckResult]:
         groups = self._capacity()
@@ -120,16 +127,30 @@ class GcpPreflight(Preflight[GcpConfig]):
             if used := [group for group in groups if group.size.get(quota["metric"])]:
                 yield check_quota(quota["metric"], quota["limit"], used, itemgetter(quota["metric"]))
 
+    def _check_armor_quotas(self, gcloud: Callable[[str], Any]) -> Iterator[CheckResult]:
+        """These are global, and 0 in many new projects. Source: https://github.com/google/kctf/issues/350."""
+        # A policy with `count` only keeps one that exists.
+        policies = [each for each in self.resources("google_compute_security_policy") if "count" not in each]
+        if not policies:
+            return
+        needed = {"SECURITY_POLICIES": 1, "SECURITY_POLICY_RULES": len(policies[0]["rule"])}
+        for quota in gcloud("compute project-info describe")["quotas"]:
+            if count := needed.get(quota["metric"]):
+                fix = (
+                    f"Cloud Armor enforces {self.section.path('allowed_cidrs')}, and needs {count}. Request an "
+                    "increase, or remove that key"
+                )
+                yield require(f"quota of {quota['limit']:g} {quota['metric']}", quota["limit"] >= count, fix)
+
     def _check_billing(self, gcloud: Callable[[str], Any]) -> Iterator[CheckResult]:
         project = self.section.project
         is_enabled = gcloud(f"billing projects describe {project}").get("billingEnabled")
         yield require(f"billing for {project}", is_enabled, "link a billing account")
 
-    def _check_egress(self, network: str, subnetwork: str) -> CheckResult:
+    def _check_egress(self, subnetwork: str) -> CheckResult:
         """Look for Cloud NAT, which is in the host project of a Shared VPC."""
         section = self.section
-        host = next((each.split("/")[1] for each in (subnetwork, network) if "/" in each), section.project)
-        gcloud = GCLOUD.bind(f"--project={host}").query
+        gcloud = GCLOUD.bind(f"--project={find_host_project(section)}").query
         subnet = gcloud(
             f"compute networks subnets describe --region={section.region}", subnetwork.rpartition("/")[2]
         )

@@ -15,12 +15,14 @@ from aether_infra.kubernetes.remote.api_server import (
     existing_kubectl,
     kubeconfig_files,
 )
+from aether_infra.kubernetes.remote.lookups import list_lookups
 from aether_infra.kubernetes.shared_names import HEADLESS_SERVICE, SETTINGS, core_pod_names
 from aether_infra.remote.deployment import DeployedCluster, read_uid
 from aether_infra.remote.executables import AccessError, ExecutableError
 from aether_infra.remote.preflight import (
     CheckResult,
     Location,
+    Lookup,
     Preflight,
     ReadDataSources,
     Resource,
@@ -139,6 +141,10 @@ class KubernetesPreflight(Preflight[KubernetesConfig]):
         """With `namespace_only`, the stack has no cluster-wide objects."""
         kinds = super().needed_permissions()
         return [kind for kind in kinds if not (self.section.namespace_only and kind.startswith(CLUSTER_WIDE))]
+
+    def list_lookups(self) -> Iterator[Lookup]:
+        """List the existing resources that the configuration names."""
+        return list_lookups(self.section)
 
     def check_account(self) -> Iterator[CheckResult]:
         """Query the storage classes and the metrics server."""

@@ -9,6 +9,7 @@ from aether_infra.cluster.networks import ANYWHERE
 from aether_infra.cluster.tags import CLUSTER
 from aether_infra.oracle.config import OracleConfig
 from aether_infra.oracle.remote.access import OCI, read_compartment, read_region
+from aether_infra.oracle.remote.lookups import list_lookups
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.executables import SSH, Executable
 from aether_infra.remote.preflight import (
@@ -16,6 +17,7 @@ from aether_infra.remote.preflight import (
     CheckResult,
     Credentials,
     Location,
+    Lookup,
     Preflight,
     ReadDataSources,
     Resource,
@@ -134,6 +136,10 @@ class OraclePreflight(Preflight[OracleConfig]):
                 if each["target-subnet-id"] in subnets and not each["lifecycle-state"].startswith("DELET"):
                     options = f"--region {self.section.region} --wait-for-state SUCCEEDED"
                     yield f"oci bastion bastion delete {options} --bastion-id {each['id']}"
+
+    def list_lookups(self) -> Iterator[Lookup]:
+        """List the existing resources that the configuration names."""
+        return list_lookups(self.section)
 
     def check_account(self) -> Iterator[CheckResult]:
         """Query the subscribed regions, the OCPU limits and the OKE versions."""
