@@ -2,6 +2,7 @@
 
 from typing import Any
 
+import iam
 import pytest
 from cdktf import TerraformVariable
 
@@ -11,6 +12,7 @@ from aether_infra.review.changes import review_change
 from aether_infra.review.finding import Finding
 
 HOST = "shop.example.com"
+ROLE = "arn:aws:iam::210987654321:role/other"
 LONG = "feature-checkout-redesign-1234.orders.preview.eu-west-1.example.com"
 LISTENER = "arn:aws:elasticloadbalancing:eu-west-1:123456789012:listener/app/shared/50dc6c49/f2f7dc8e"
 CERTIFICATE = "arn:aws:acm:eu-west-1:123456789012:certificate/wildcard"
@@ -65,6 +67,12 @@ def test_each_name_has_records_and_a_certificate_on_every_https_listener(build: 
     assert list_aliases(stack) == in_both | set(zones.items())
     assert {each["domain_name"] for each in stack.resources("acm_certificate").values()} == {HOST, *names}
     assert len(stack.resources("lb_listener_certificate")) == 2 * len(names)
+    assert len(stack.resources("lambda_invocation")) == 1 + len(names)
+    assert {each["type"] for each in stack.resources("route53_record").values()} == {"A"}
+    stack = build(
+        serve(zone_id="Z1", additional_names=names, additional_zone_ids=zones, keep_validation_records=False)
+    )
+    assert not stack.resources("lambda_function")
     validating = [each for each in stack.resources("route53_record").values() if each["type"] != "A"]
     assert sorted(each["zone_id"] for each in validating) == ["Z1", "Z2"], (
         "a name shares one with its wildcard"
@@ -149,17 +157,62 @@ def test_adding_and_removing_a_name_leaves_the_others_alone(build: Any) -> None:
     plain, more = serve(), serve(additional_names=[f"*.{HOST}"])
     for old, new, action in ((plain, more, "create"), (more, plain, "delete")):
         (found,) = review_change({"stack": build(old).document}, {"stack": build(new).document}).values()
-        assert {each.change.actions for each in found.plan.resource_changes} == {("no-op",), (action,)}
+        changes = [each for each in found.plan.resource_changes if each.type != "aws_iam_role_policy"]
+        assert {each.change.actions for each in changes} == {("no-op",), (action,)}
         assert not any(each.effect == "shared" or each.is_destructive for each in found.findings)
 
 
 @pytest.mark.further
 @pytest.mark.parametrize("change", [{"name": "www.example.com"}, {"certificate_arn": CERTIFICATE}])
 def test_the_review_warns_of_a_deleted_validation_record(change: dict[str, Any], build: Any) -> None:
-    [finding] = [each for each in review(build, serve(), serve(**change)) if each.effect == "shared"]
+    assert not any(each.effect == "shared" for each in review(build, serve(), serve(**change)))
+    old, new = (serve(keep_validation_records=False, **each) for each in ({}, change))
+    [finding] = [each for each in review(build, old, new) if each.effect == "shared"]
     assert finding.label == "warning"
     assert f"terraform state rm {finding.addresses[0]} in" in finding.message
     assert "validation-record" in finding.addresses[0]
+
+
+def test_a_record_that_terraform_has_managed_is_forgotten_and_nothing_is_deleted(build: Any) -> None:
+    names = [f"*.{HOST}", "example.org", "*.example.org"]
+    old, new = (
+        build(serve(zone_id="Z1", additional_names=names, keep_validation_records=each))
+        for each in (False, True)
+    )
+    (found,) = review_change({"stack": old.document}, {"stack": new.document}).values()
+    actions = [each.change.actions for each in found.plan.resource_changes]
+    assert set(actions) == {("no-op",), ("create",), ("forget",)}
+    assert actions.count(("forget",)) == 2
+    assert not found.findings
+
+
+def test_the_function_may_only_create_the_validation_records_of_its_names(build: Any) -> None:
+    stack = build(serve(zone_id="Z1", additional_names=[f"*.{HOST}", "example.org"]))
+    [[statement]] = [each for name, each in iam.policies(stack.document).items() if "create-records" in name]
+    conditions = {each["variable"].partition("Sets")[2]: each["values"] for each in statement["condition"]}
+    assert conditions == {
+        "Actions": ["CREATE"],
+        "RecordTypes": ["CNAME"],
+        "NormalizedRecordNames": [f"_*.{HOST}", "_*.example.org"],
+    }
+
+
+@pytest.mark.further
+def test_a_stack_with_existing_roles_is_warned_of_the_new_one(build: Any) -> None:
+    def list_warnings(**arguments: Any) -> list[str]:
+        domains = []
+
+        def add(stack: Any) -> None:
+            aws.ServiceRole(stack, "role", name="own", service="ecs.amazonaws.com", existing=ROLE)
+            domains.append(aws.Domain(stack, "domain", name=HOST, zone_id="Z1", **arguments))
+            domains[0].add_certificate()
+
+        build(add)
+        notes = (note for each in domains[0].node.find_all() for note in each.node.metadata)
+        return [each.data for each in notes if each.type == "@cdktf/warn"]
+
+    assert "pass keep_validation_records=False" in list_warnings()[0]
+    assert list_warnings(keep_validation_records=False) == []
 
 
 @pytest.mark.further
@@ -192,10 +245,12 @@ def test_a_file_reaches_its_zone_through_the_deploying_role(synthesize: Any) -> 
     assert stack.document["output"]["runtime"]["value"].get("dns_zone_id") is None
 
 
-def test_clusters_of_a_fleet_warn_of_a_shared_validation_record() -> None:
-    first, second = (
-        load_config_text(f'cloud.domain = "{domain}"\ncloud.aws.additional_domains = {names}').section("aws")
-        for domain, names in ((HOST, []), ("blog.example.com", [f"*.{HOST}"]))
-    )
+def test_clusters_of_a_fleet_warn_of_a_shared_validation_record_that_terraform_deletes() -> None:
+    def load(domain: str, key: str = "") -> Any:
+        return load_config_text(f'cloud.domain = "{domain}"\n[cloud.aws]\n{key}').section("aws")
+
+    second = load("blog.example.com", f'additional_domains = ["*.{HOST}"]')
+    assert list(load(HOST).find_shared_access(second)) == []
+    first = load(HOST, f'hosted_zone_role_arn = "{ROLE}"')
     assert [each.path for each in first.find_shared_access(second)] == ["cloud.domain"]
     assert [each.path for each in second.find_shared_access(first)] == ["cloud.aws.additional_domains"]

@@ -258,9 +258,12 @@ def test_logs_and_data_are_not_open_to_anonymous_clients(synthesize: Any) -> Non
 
 
 @outside_kubernetes
-def test_the_only_lambda_function_is_the_rollout_gate(config: Path, synthesize: Any) -> None:
+def test_only_the_rollout_gate_and_certificates_have_lambda_functions(config: Path, synthesize: Any) -> None:
     """Each function can fail an apply. Cloud Map's default negative TTL needs no function to shorten it."""
-    assert synthesize(config).only("lambda_function")["handler"].endswith("_gate.handler")
+    stack = synthesize(config)
+    handlers = sorted(each["handler"] for each in stack.resources("lambda_function").values())
+    assert handlers[0].endswith("_gate.handler")
+    assert handlers[1:] == (["validation_record.handler"] if stack.resources("acm_certificate") else [])
 
 
 @pytest.mark.parametrize(

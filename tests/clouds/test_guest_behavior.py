@@ -14,9 +14,9 @@ from stack_json import assert_references_resolved, resources
 from team_stacks import TeamStack
 
 from aether_infra import azure, digitalocean, gcp, oracle
-from aether_infra.azure.constructs.provider import pin_provider_version
 from aether_infra.azure.lifecycle import PROVIDER_VERSION
 from aether_infra.oracle.bindings.provider import OciProvider
+from aether_infra.terraform.provider_version import pin_provider_version
 
 COMPARTMENT = {"compartment_id": "ocid1.compartment.oc1..a", "tenancy_id": "ocid1.tenancy.oc1..a"}
 
@@ -101,7 +101,7 @@ def test_azure_s_provider_is_only_ever_upgraded_by_default(bindings, override, e
     stack = TerraformStack(Testing.app(), "shop")
     if override:
         stack.add_override("terraform.required_providers.azurerm.version", override)
-    pin_provider_version(stack)
+    pin_provider_version(stack, "azurerm", PROVIDER_VERSION)
     if bindings:
         GeneratedProvider(stack, "hashicorp/azurerm", bindings)
     else:

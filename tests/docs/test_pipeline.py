@@ -5,16 +5,31 @@ import re
 import shutil
 import subprocess
 from fnmatch import fnmatchcase
+from pathlib import Path
 
 import iam
 import pytest
 import yaml
 from doc_pages import ROOT, blocks
-from pipeline_policies import ON_BEHALF, UNUSED_DEPENDENCIES, find_denied, read_policy
+from pipeline_policies import ON_BEHALF, UNUSED_DEPENDENCIES, find_denied, print_policies, read_policy
 
 WORKFLOW, BRANCH_WORKFLOW = blocks(ROOT / "docs/how-to/pipeline.md", "yaml")
 MAX_POLICY_CHARACTERS = 6144
 """Source: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_iam-quotas.html (managed policies)."""
+LONGEST_NAMES = f"""
+cluster.name = "{"c" * 20}"
+[cloud]
+domain = "shop.example.com"
+state = {{ backend = "s3", bucket = "{"b" * 63}" }}
+[cloud.aws]
+vpc_id = "vpc-01234567"
+private_subnet_ids = ["subnet-0123456a", "subnet-0123456b", "subnet-0123456c"]
+listener_arn = "arn:aws:elasticloadbalancing:us-west-2:123456789012:listener/app/shared/50dc6c49/f2f7dc8e"
+hosted_zone_id = "Z1"
+bundle_bucket = "artifacts"
+role_path = "/teams/retail/checkout/"
+database = {{}}
+"""
 NODE_24 = {
     "actions/checkout": 5,
     "actions/setup-python": 6,
@@ -74,13 +89,12 @@ def test_the_planning_role_can_neither_read_the_keys_nor_change_anything() -> No
 
 
 @pytest.mark.emulated
-@pytest.mark.parametrize("role", ["plan", "deploy", "database", "existing-listener", "image"])
-def test_iam_accepts_the_policy(role: str) -> None:
-    statements = read_policy(role)
-    document = {"Version": "2012-10-17", "Statement": statements}
-    text = json.dumps(document, separators=(",", ":"))
-    longest_names = text.replace("acme-terraform-state", "b" * 63).replace("aether-", f"{'c' * 20}-")
-    assert len(longest_names) <= MAX_POLICY_CHARACTERS
+@pytest.mark.parametrize("file", sorted(ROOT.glob("policies/aws-*-policy.json")), ids=lambda file: file.stem)
+def test_iam_accepts_the_policy(file: Path) -> None:
+    statements = print_policies(LONGEST_NAMES, file.stem.removeprefix("aws-").removesuffix("-policy"))
+    text = json.dumps({"Version": "2012-10-17", "Statement": statements}, separators=(",", ":"))
+    assert len(text) <= MAX_POLICY_CHARACTERS
+    assert "<" not in text
     for action in (action for each in statements for action in each["Action"]):
         service, name = action.split(":")
         assert any(fnmatchcase(known, name) for known in iam.services()[service]["privileges"]), action

@@ -34,7 +34,7 @@ HARMLESS = (
     ("aws-ec2", "availability_zones", 2, 3, set()),
     ("aws-ec2", "node.heap", ABSENT, "1g", {"restart"}),
     ("aws-eks", "admin_principals", ABSENT, ["arn:aws:iam::123456789012:role/deploy"], set()),
-    ("aws-eks", "cloud.domain", "shop.example.com", ABSENT, {"handover", "removal", "shared"}),
+    ("aws-eks", "cloud.domain", "shop.example.com", ABSENT, {"handover", "removal"}),
     ("aws-eks", "cloud.tags", {"team": "blue"}, {"team": "red"}, {"capacity", "handover", "note", "restart"}),
     ("aws-eks", "system_instance_type", "t3.large", "t3.xlarge", {"handover"}),
     ("digitalocean-vm", "cloud.domain", "a.example.com", "b.example.com", {"handover", "note"}),

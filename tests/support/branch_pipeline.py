@@ -2,11 +2,16 @@
 
 import os
 import re
+import shlex
 import subprocess
+from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
+from unittest.mock import patch
 
 import yaml
 from doc_pages import ROOT, blocks
+from pipeline_policies import print_policies
 
 PAGE = ROOT / "docs/how-to/pipeline.md"
 (CONFIG,) = blocks(PAGE, "toml")
@@ -40,3 +45,12 @@ def list_commands(event: str) -> list[str]:
     """The commands that only the event `push`, or only `delete`, runs."""
     steps = JOBS["cluster"]["steps"]
     return [each["run"] for each in steps if each.get("if") == f"github.event_name == '{event}'"]
+
+
+def print_role(config: str, names: Sequence[str] = ()) -> list[dict[str, Any]]:
+    """The statements of the role `branches`, or of other policies, as the manual's commands print them."""
+    [script] = [each for each in blocks(PAGE, "sh") if "branch.toml" in each]
+    [listed] = re.findall(r"for policy in (.+); do", script)
+    [assignments] = re.findall(r"(?m)^ *(.+) aether-infra docs ", script)
+    with patch.dict(os.environ, dict(each.split("=") for each in shlex.split(assignments))):
+        return print_policies(config, *(names or listed.split()))

@@ -3,36 +3,20 @@
 import json
 import re
 from collections.abc import Iterable
+from contextlib import redirect_stdout
 from fnmatch import fnmatchcase
+from io import StringIO
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
+from aether_infra.cli.main import run
 from configs import ROOT
 
 PREFIXES = {"monitoring": "cloudwatch"}
 """IAM prefixes that differ from a service's signing name."""
 ACTIONS = {"lambda:Invoke": "lambda:InvokeFunction"}
 """Operations whose permission has another name."""
-BUCKET_ACTIONS = {
-    "DELETE ": "DeleteBucket",
-    "DELETE lifecycle": "PutLifecycleConfiguration",
-    "DELETE policy": "DeleteBucketPolicy",
-    "DELETE publicAccessBlock": "PutBucketPublicAccessBlock",
-    "GET ": "ListBucket",
-    "GET accelerate": "GetAccelerateConfiguration",
-    "GET cors": "GetBucketCORS",
-    "GET encryption": "GetEncryptionConfiguration",
-    "GET lifecycle": "GetLifecycleConfiguration",
-    "GET object-lock": "GetBucketObjectLockConfiguration",
-    "GET replication": "GetReplicationConfiguration",
-    "GET versions": "ListBucketVersions",
-    "HEAD ": "ListBucket",
-    "POST delete": "DeleteObject",
-    "PUT ": "CreateBucket",
-    "PUT lifecycle": "PutLifecycleConfiguration",
-}
-"""The permissions of S3 requests by method and subresource, unless they are named like `GetBucketAcl`. Source:
-https://docs.aws.amazon.com/AmazonS3/latest/userguide/using-with-s3-policy-actions.html (as of 2026-12)."""
 HEALTH_CHECKS = ("route53:GetHealthCheck", "route53:UpdateHealthCheck", "route53:DeleteHealthCheck")
 ON_BEHALF = {
     # https://docs.aws.amazon.com/AmazonECR/latest/userguide/encryption-at-rest.html
@@ -73,37 +57,64 @@ UNUSED_DEPENDENCIES = {
     "ssm:GetParameters": "Fargate has no launch template",
 }
 """Dependent actions in the Service Authorization Reference that the example does not need, each with the reason."""
-CALL = re.compile(
-    r"call: ([\w-]+:\w+)|([A-Z]+) /[\w-]+-(?:access-logs|bundle)-\w+/?([\w/.-]*)(?:\?(\S*))? HTTP"
-)
-"""A call that the emulator logs, or a request for one of a stack's buckets in the log of its web server."""
+
+
+def read_requests(log: Path) -> list[tuple[str, str]]:
+    """The action and the ARN of each call in the emulator's log, in order."""
+    return re.findall(r"call: ([\w-]+:\w+) (\S+)", log.read_text("utf-8"))
 
 
 def read_calls(log: Path) -> list[str]:
     """The calls in the emulator's log, such as `ec2:CreateVpc`, in order."""
-    return [call or _name_s3_call(*request) for call, *request in CALL.findall(log.read_text("utf-8"))]
+    return [action for action, _ in read_requests(log)]
 
 
-def _name_s3_call(method: str, key: str, query: str) -> str:
-    names = [each.partition("=")[0] for each in query.split("&")]
-    if key:
-        parts = [part for name, part in (("versionId", "Version"), ("tagging", "Tagging")) if name in names]
-        return f"s3:{method.replace('HEAD', 'GET').title()}Object{''.join(parts)}"
-    part = "versions" if "versions" in names else names[0]
-    regular = f"{method.title()}Bucket{part[:1].upper()}{part[1:]}"
-    return f"s3:{BUCKET_ACTIONS.get(f'{method} {part}', regular)}"
+def print_policies(config: str, *names: str) -> list[dict[str, Any]]:
+    """The statements that `aether-infra docs` prints for a configuration, for policies such as `deploy` or `domain`."""
+    statements = []
+    with TemporaryDirectory() as directory:
+        file = Path(directory, "aether.toml")
+        file.write_text(config, "utf-8")
+        for name in names:
+            with redirect_stdout(StringIO()) as output:
+                assert run(["docs", f"aws-{name}-policy", "--config", str(file)]) == 0
+            statements += json.loads(output.getvalue())["Statement"]
+    return statements
+
+
+def find_denied_requests(
+    statements: Iterable[dict[str, Any]], requests: Iterable[tuple[str, str]]
+) -> set[str]:
+    """The requests that a role with some statements may not make, by action and ARN, regardless of conditions."""
+    statements = list(statements)
+    named = {(_name_action(call), arn) for call, arn in requests}
+    assert named, "the emulator has logged no calls"
+
+    def find_effects(action: str, arn: str) -> set[str]:
+        applying = (each for each in statements if _matches(action, each["Action"]))
+        return {each["Effect"] for each in applying if _matches(arn, each["Resource"])}
+
+    return {f"{action} {arn}" for action, arn in named if find_effects(action, arn) != {"Allow"}}
+
+
+def _matches(value: str, patterns: str | list[str]) -> bool:
+    return any(fnmatchcase(value, each) for each in ([patterns] if isinstance(patterns, str) else patterns))
+
+
+def _name_action(call: str) -> str:
+    service, name = ACTIONS.get(call, call).split(":")
+    return f"{PREFIXES.get(service, service)}:{name}"
 
 
 def read_policy(role: str) -> list[dict[str, Any]]:
-    """The statements of the policy for `plan` or `deploy`, or of a further one, such as `domain`."""
+    """The statements of a policy, such as `deploy` or `domain`, with their placeholders."""
     return list(json.loads((ROOT / f"policies/aws-{role}-policy.json").read_bytes())["Statement"])
 
 
-def find_denied(role: str, calls: Iterable[str], further: Iterable[str] = ()) -> set[str]:
+def find_denied(role: str, calls: Iterable[str]) -> set[str]:
     """The actions among some calls that a policy does not allow, regardless of resources and conditions."""
-    statements = [each for name in (role, *further) for each in read_policy(name)]
+    statements = read_policy(role)
     allowed = [action for each in statements if each["Effect"] == "Allow" for action in each["Action"]]
-    pairs = (ACTIONS.get(call, call).split(":") for call in calls)
-    actions = {f"{PREFIXES.get(service, service)}:{name}" for service, name in pairs}
+    actions = set(map(_name_action, calls))
     assert actions, "the emulator has logged no calls"
     return {action for action in actions if not any(fnmatchcase(action, each) for each in allowed)}

@@ -111,9 +111,7 @@ def write_for_emulator(stack: Path, directory: Path, *, url: str, mirror: str) -
     document = json.loads((stack / "cdk.tf.json").read_text("utf-8"))
     # Without the host name, OpenTofu would look for the provider under its own registry's name.
     requirement = {"source": "registry.terraform.io/hashicorp/aws"}
-    if has_pinned_aws_provider(mirror):
-        requirement["version"] = document["terraform"]["required_providers"]["aws"]["version"]
-    else:
+    if not has_pinned_aws_provider(mirror):
         drop_newer_arguments(document)
     document["terraform"] = {"required_providers": {"aws": requirement}}
     settings = {

@@ -24,6 +24,7 @@ from kubernetes_nodes import Pool, fake_nodes
 from provider_mirror import FAST_PLUGINS
 from real_terraform import find_mirror
 
+from aether_infra.aws.lifecycle import PROVIDER_VERSION
 from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from kubernetes import client
 
@@ -176,13 +177,15 @@ def aws_accounts(directory: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[l
         pytest.skip("needs the AWS CLI")
     if pinned := os.environ.get("PINNED_TOOLS"):
         monkeypatch.setenv("TERRAFORM_BINARY_NAME", f"{pinned}/bin/terraform")
-        monkeypatch.setenv("TF_CLI_ARGS_init", f"-plugin-dir={pinned}/plugins")
+        mirror, version = f"{pinned}/plugins", PROVIDER_VERSION
     else:
-        monkeypatch.setenv("TF_CLI_ARGS_init", f"-plugin-dir={find_mirror('hashicorp/aws/5.100.0')}")
-        override = directory / "cdktf.out/stacks/aws/override.tf.json"
-        override.parent.mkdir(parents=True)
-        provider = {"aws": {"source": "hashicorp/aws", "version": "5.100.0"}}
-        override.write_text(json.dumps({"terraform": {"required_providers": provider}}), "utf-8")
+        mirror, version = find_mirror("hashicorp/aws/5.100.0"), "5.100.0"
+    monkeypatch.setenv("TF_CLI_ARGS_init", f"-plugin-dir={mirror}")
+    # The mirror has only one version, and the stacks of earlier releases pin another.
+    override = directory / "cdktf.out/stacks/aws/override.tf.json"
+    override.parent.mkdir(parents=True)
+    provider = {"aws": {"source": "hashicorp/aws", "version": version}}
+    override.write_text(json.dumps({"terraform": {"required_providers": provider}}), "utf-8")
     (directory / "bin").mkdir()
     (directory / "bin/session-manager-plugin").touch(0o700)
     settings = {

@@ -1,9 +1,13 @@
-"""Support windows on AWS."""
+"""Support windows on AWS, and the version of its provider."""
 
 from datetime import date
 from typing import Final
 
 from aether_infra.config.lifecycle import kubernetes_versions
+
+PROVIDER_VERSION: Final = "6.46.0"
+"""Version of hashicorp/aws to use instead of 6.25, which CDKTF's last bindings pin. 6.23 to 6.28 cannot create a bucket
+in a partition that lacks S3's tagging API. Source: https://github.com/hashicorp/terraform-provider-aws/issues/45566."""
 
 LIFECYCLE: Final = kubernetes_versions(
     [

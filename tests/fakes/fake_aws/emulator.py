@@ -39,6 +39,7 @@ from werkzeug.serving import run_simple
 
 from fake_aws import (
     associations,
+    call_log,
     certificates,
     databases,
     deployer,
@@ -50,6 +51,7 @@ from fake_aws import (
     tasks,
     traffic,
 )
+from fake_aws.cbor_protocol import with_cbor
 from fake_aws.faults import with_fault_api
 from fake_aws.retries import Replay
 
@@ -344,10 +346,10 @@ if __name__ == "__main__":
     instances.install()
     simulator.install()
     tasks.install()
-    rules.install(log_calls=True)
+    rules.install(call_log.log_call)
     runtime.install(f"http://127.0.0.1:{sys.argv[1]}")
     traffic.install()
     os.environ.setdefault("MOTO_PORT", sys.argv[1])
-    application = Replay(DomainDispatcherApplication(create_backend_app))
+    application = Replay(with_cbor(call_log.with_s3_log(DomainDispatcherApplication(create_backend_app))))
     application = with_fault_api(application, tasks.describe_nodes, instances.describe_nodes)
     run_simple("127.0.0.1", int(sys.argv[1]), application, threaded=True)

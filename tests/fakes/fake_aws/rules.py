@@ -7,7 +7,6 @@ https://docs.aws.amazon.com (as of 2026-11).
 
 import json
 import re
-import sys
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -178,14 +177,12 @@ def check(response: Any, request: Any) -> tuple[int, dict[str, str], str] | None
     return None
 
 
-def install(*, log_calls: bool = False) -> None:
-    """Validate each request before moto handles it. `log_calls` logs `call: ec2:CreateVpc`, except for functions."""
+def install(log: Callable[[Any, Any], None] = lambda *_: None) -> None:
+    """Validate each request before moto handles it. `log` gets moto's response object and the request."""
 
     def dispatch(self: Any, request: Any, full_url: str, headers: Any) -> Any:
         self.setup_class(request, full_url, headers)
-        if log_calls and FUNCTION_HEADER not in request.headers:
-            service = get_service_model(self.boto3_service_name).signing_name
-            sys.stderr.write(f"call: {service}:{self._get_action()}\n")
+        log(self, request)
         return check(self, request) or self.call_action()
 
     BaseResponse._dispatch = dispatch  # noqa: SLF001

@@ -15,10 +15,10 @@ from typing import Any
 import boto3
 import pytest
 from attrs import define, field
-from branch_pipeline import BASH, CONFIG, identify, list_commands
+from branch_pipeline import BASH, CONFIG, identify, list_commands, print_role
 from emulators import run_emulator
 from fake_aws.account import create_prerequisites
-from pipeline_policies import find_denied, read_calls, read_policy
+from pipeline_policies import find_denied_requests, read_requests
 from provider_mirror import FAST_PLUGINS
 
 SECONDS = 3600
@@ -40,7 +40,7 @@ class Account:
     directory: Path
     listener: str = ""
     group: str = ""
-    calls: list[str] = field(factory=list)
+    calls: list[tuple[str, str]] = field(factory=list)
     """Those of the commands, without the test's own."""
 
     def client(self, service: str) -> Any:
@@ -77,7 +77,7 @@ class Account:
         keys = {"access_key": "test", "secret_key": "test"}  # The provider does not see this environment.
         (stack / "override.tf.json").write_text(json.dumps({"provider": {"aws": [keys]}}), "utf-8")
         log = self.directory / "emulator.log"
-        seen = len(read_calls(log))
+        seen = len(read_requests(log))
         done = subprocess.run(
             [*BASH, command],
             cwd=self.directory,
@@ -89,7 +89,7 @@ class Account:
             timeout=SECONDS,
             check=False,
         )
-        self.calls += read_calls(log)[seen:]
+        self.calls += read_requests(log)[seen:]
         print(f"$ {command}\n{done.stdout[-3000:]}")  # noqa: T201 - pytest shows it after a failure
         assert done.returncode == code
         return done.stdout
@@ -200,13 +200,12 @@ def test_two_branches_share_a_listener(cli: str, account: Account, tmp_path: Pat
         "aether-infra deploy branch.toml --plan-only",
         second | {"TF_CLI_ARGS_plan": "-refresh=false -lock=false"},
     )
-    statements = (*read_policy("existing-vpc"), *read_policy("existing-listener"))
-    reads = {name for each in statements if each["Sid"].startswith("Read") for name in each["Action"]}
-    assert find_denied("plan", account.calls[seen:]) <= reads
+    config = (tmp_path / "branch.toml").read_text("utf-8")
+    assert find_denied_requests(print_role(config, ["plan"]), account.calls[seen:]) == set()
 
     account.run(DESTROY, second)
     assert account.describe_shared() == without_branches
-    assert find_denied("deploy", account.calls, ["database", "existing-vpc", "existing-listener"]) == set()
+    assert find_denied_requests(print_role(config), account.calls) == set()
     s3 = account.client("s3")
     for each in s3.list_objects_v2(Bucket=BUCKET)["Contents"]:
         assert json.load(s3.get_object(Bucket=BUCKET, Key=each["Key"])["Body"])["resources"] == []

@@ -5,6 +5,7 @@ The provider waits more than a minute for each change of an RDS instance, so the
 
 import json
 import os
+import re
 import signal
 import subprocess
 import time
@@ -22,7 +23,7 @@ from cdktf_cdktf_provider_aws.provider import AwsProvider
 from doc_pages import ROOT
 from emulators import run_emulator
 from installation import find_uv
-from pipeline_policies import find_denied, read_calls, read_policy
+from pipeline_policies import find_denied_requests, print_policies, read_requests
 from production_guide import COMMANDS, REGION
 from provider_mirror import FAST_PLUGINS
 from real_terraform import assert_unchanged, terraform, write_for_emulator
@@ -51,8 +52,8 @@ class Account:
         return boto3.Session("test", "test", region_name=REGION).client(service, endpoint_url=self.url)
 
     @property
-    def calls(self) -> list[str]:
-        return read_calls(self.directory / "emulator.log")
+    def calls(self) -> list[tuple[str, str]]:
+        return read_requests(self.directory / "emulator.log")
 
     def set_faults(self, **faults: str) -> dict[str, Any]:
         with urlopen(f"{self.url}/_faults", json.dumps(faults).encode(), timeout=60) as response:  # noqa: S310
@@ -215,12 +216,12 @@ def test_the_production_guide(account: Account, monkeypatch: pytest.MonkeyPatch)
     prepare_guide(account)
     init, doctor, deploy, *_ = COMMANDS
     assert "the database adds about" in account.run(init)
-    account.run(doctor)
+    [zone_setting] = re.findall(r'hosted_zone_id = "\w+"', account.run(doctor))
 
     first = len(account.calls)
     deploy_with_interruptions(account, deploy)
     calls = account.calls[first:]
-    assert calls.count("rds:CreateDBInstance") == 2
+    assert sum(action == "rds:CreateDBInstance" and ":db:" in arn for action, arn in calls) == 2
     assert_connected(account)
     [key] = [each["Key"] for each in account.client("s3").list_objects_v2(Bucket=BUCKET)["Contents"]]
     state = account.client("s3").get_object(Bucket=BUCKET, Key=key)["Body"].read().decode()
@@ -230,13 +231,15 @@ def test_the_production_guide(account: Account, monkeypatch: pytest.MonkeyPatch)
 
     first = len(account.calls)
     account.run("aether-infra deploy --plan-only", TF_CLI_ARGS_plan="-refresh=false -lock=false")
-    [zones] = [each["Action"] for each in read_policy("domain") if each["Sid"] == "FindZones"]
-    assert find_denied("plan", account.calls[first:]) <= set(zones)
+    config = (account.directory / "aether.toml").read_text("utf-8")
+    assert find_denied_requests(print_policies(config, "plan"), account.calls[first:]) == set()
     assert_protected(account)
 
     first = len(account.calls)
     output = account.run("aether-infra destroy --confirm shop")
-    assert find_denied("deploy", calls + account.calls[first:], ["domain", "database"]) == set()
+    pinned = config.replace("[cloud.aws]\n", f"[cloud.aws]\n{zone_setting}\n")
+    policies = print_policies(pinned, "deploy", "domain", "database")
+    assert find_denied_requests(policies, calls + account.calls[first:]) == set()
     assert "That includes the database shop. Only a final snapshot" in output
     [snapshot] = account.client("rds").describe_db_snapshots(SnapshotType="manual")["DBSnapshots"]
     assert f"database snapshot {snapshot['DBSnapshotIdentifier']}" in output

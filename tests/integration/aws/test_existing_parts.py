@@ -5,6 +5,8 @@ import os
 import re
 import shutil
 from collections.abc import Callable, Iterator
+from contextlib import redirect_stdout
+from io import StringIO
 from pathlib import Path
 from typing import Any
 from urllib.request import urlopen
@@ -15,7 +17,7 @@ from attrs import define
 from botocore.exceptions import ClientError
 from emulators import run_emulator
 from fake_aws.account import create_prerequisites
-from pipeline_policies import find_denied, read_calls, read_policy
+from pipeline_policies import find_denied_requests, print_policies, read_requests
 from printed_requirements import allows, fill, read_additions
 from provider_mirror import FAST_PLUGINS
 from real_terraform import apply_and_check, assert_unchanged, terraform, write_for_emulator
@@ -130,6 +132,13 @@ class Company:
         ec2.revoke_security_group_egress(GroupId=group_id, IpPermissions=[EVERYTHING])
         self._set_key([key], group_id)
 
+    def share_bucket(self) -> None:
+        """Create a bucket for the bundle. Without access logs, the stack then needs none of its own."""
+        s3 = self.client("s3")
+        s3.create_bucket(Bucket="artifacts", CreateBucketConfiguration={"LocationConstraint": "us-west-2"})
+        s3.put_bucket_versioning(Bucket="artifacts", VersioningConfiguration={"Status": "Enabled"})
+        self._set_key(["bundle_bucket"], "artifacts")
+
     def _set_key(self, keys: list[str], value: str) -> None:
         self.config += "".join(f'{key.removeprefix("cloud.aws.")} = "{value}"\n' for key in keys)
 
@@ -148,6 +157,15 @@ class Company:
             terraform(self.directory, "init", "-input=false", f"-plugin-dir={self.mirror}")
         apply_and_check(self.directory, *UNATTENDED)
 
+    def print_policies(self, *names: str) -> list[dict[str, Any]]:
+        """The statements of some published policies, and of the one that `requirements` prints for the deployer."""
+        file = self.directory.with_name("requirements.toml")
+        file.write_text(self.config, "utf-8")
+        with redirect_stdout(StringIO()) as output:
+            assert run(["requirements", str(file)]) == 0
+        passing = json.loads(output.getvalue())["deployer_policy"]["Statement"][0]
+        return [*print_policies(self.config, *names), passing]
+
     def read_outages(self) -> list[str]:
         return re.findall(r"outages: (.*)", self.log.read_text("utf-8"))
 
@@ -160,6 +178,7 @@ def company(
     with run_emulator(EMULATOR, tmp_path / "emulator.log") as url:
         company = Company(url, connect(url), tmp_path / "stack", create_prerequisites(CONFIG, url))
         company.client("ecr").create_repository(repositoryName="platform/orders")
+        company.share_bucket()
         (tmp_path / "aether.toml").write_text(company.config, "utf-8")
         assert run(["requirements", str(tmp_path / "aether.toml")]) == 0
         company.create_from(json.loads(capsys.readouterr().out))
@@ -204,11 +223,13 @@ def assert_tasks_may_start(
 def test_deploy_update_and_destroy(cli: str, company: Company) -> None:  # noqa: ARG001 - `connect` reads it
     assert_denied(company)
     existing = company.read_existing()
-    earlier_calls = len(read_calls(company.log))
+    earlier_calls = len(read_requests(company.log))
 
     company.deploy()
     assert company.read_outages()[-1].startswith("[]"), "the printed rules let a client reach the nodes"
+    requests = read_requests(company.log)[earlier_calls:]
     assert_tasks_may_start(company)
+    earlier_calls = len(read_requests(company.log))
 
     old_tasks, seen = company.set_faults(), len(company.read_outages())
     company.config = company.config.replace("1.0.0-alpha", "1.0.0-beta")
@@ -221,7 +242,10 @@ def test_deploy_update_and_destroy(cli: str, company: Company) -> None:  # noqa:
 
     terraform(company.directory, "destroy", *UNATTENDED, "-refresh=false")
     assert json.loads((company.directory / "terraform.tfstate").read_bytes())["resources"] == []
-    assert find_denied("deploy", read_calls(company.log)[earlier_calls:]) == set()
+    requests += read_requests(company.log)[earlier_calls:]
+    policies = company.print_policies("deploy", "existing-vpc", "bundle-bucket")
+    assert find_denied_requests(policies, requests) == set()
+    assert "s3:CreateBucket" not in dict(requests)
     assert company.read_existing() == existing
 
 
@@ -264,16 +288,16 @@ class Team:
 
     company: Company
     capsys: pytest.CaptureFixture[str]
-    calls: list[str]
+    calls: list[tuple[str, str]]
     """The calls of its commands, without those of the administrators."""
 
     def run(self, line: str, code: int = 0) -> str:
         company = self.company
         Path("aether.toml").write_text(company.config, "utf-8")
         company.set_faults(denies_access_changes=True)
-        seen = len(read_calls(company.log))
+        seen = len(read_requests(company.log))
         result = run(line.split())
-        self.calls += read_calls(company.log)[seen:]
+        self.calls += read_requests(company.log)[seen:]
         company.set_faults(denies_access_changes=False)
         output = "".join(self.capsys.readouterr())
         assert result == code, output
@@ -377,9 +401,7 @@ def test_deploy_stops_before_each_change_that_needs_more(
     assert_tasks_may_start(company)
 
     team.run("destroy --confirm orders")
-    assert find_denied("deploy", team.calls, ["domain", "existing-vpc"]) == set()
-    further = (*read_policy("domain"), *read_policy("existing-vpc"))
-    reads = {
-        name for each in further if each["Sid"] in {"FindZones", "ReadNetwork"} for name in each["Action"]
-    }
-    assert find_denied("plan", plan_calls) <= reads
+    assert (
+        find_denied_requests(company.print_policies("deploy", "domain", "existing-vpc"), team.calls) == set()
+    )
+    assert find_denied_requests(print_policies(company.config, "plan"), plan_calls) == set()

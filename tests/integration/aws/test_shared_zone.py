@@ -18,6 +18,7 @@ from uuid import uuid4
 import boto3
 import pytest
 from emulators import run_emulator
+from pipeline_policies import find_denied_requests, print_policies, read_requests
 from previous_release import NO_HISTORY, extract_release, has_release
 from real_terraform import TIMEOUT_SECONDS, find_mirror, terraform, write_for_emulator
 from synthesis import synthesized_directories, synthesized_stacks
@@ -95,6 +96,8 @@ class Account:
         directory.mkdir(exist_ok=True)
         source = stack if isinstance(stack, Path) else synthesized_directories(stack)["aws"]
         write_for_emulator(source, directory, url=self.url, mirror=self.mirror)
+        if (directory / "assets").exists():  # The running provider resolves paths in a directory of its own.
+            shutil.copytree(directory / "assets", self.directory / "stack/assets", dirs_exist_ok=True)
         if not (directory / ".terraform").exists():
             terraform(directory, "init", "-input=false", f"-plugin-dir={self.mirror}")
         document = json.loads((directory / "main.tf.json").read_bytes())
@@ -124,8 +127,16 @@ class Account:
         environment = os.environ | {
             "AWS_ENDPOINT_URL": self.url,
             "AWS_EC2_METADATA_DISABLED": "true",
+            "HTTP_PROXY": self.url,  # The provider reads the tags of a bucket from <account>.<endpoint>.
             "TF_CLI_ARGS_init": f"-plugin-dir={self.mirror}",
         }
+        stack = project / "cdktf.out/stacks/aws"
+        stack.mkdir(parents=True, exist_ok=True)
+        [package] = Path(self.mirror).glob("*/hashicorp/aws/*")
+        provider = {"aws": {"source": "hashicorp/aws", "version": package.name}}
+        (stack / "override.tf.json").write_text(
+            json.dumps({"terraform": {"required_providers": provider}}), "utf-8"
+        )
         command = [sys.executable, "-m", "aether_infra.cli", *arguments]
         done = subprocess.run(
             command,
@@ -148,9 +159,11 @@ def keep_needed(document: dict[str, Any], types: tuple[str, ...]) -> dict[str, A
             f"{prefix}{t}.{name}": (kind, t, name) for t, named in document[kind].items() for name in named
         }
     checks = {name: each for name, each in document.get("check", {}).items() if name.startswith("domain_")}
-    kept = {name: document[name] for name in ("terraform", "provider")} | (
-        {"check": checks} if checks else {}
-    )
+    kept = {name: document[name] for name in ("terraform", "provider")}
+    for kind in ("moved", "removed"):
+        if found := [each for each in document.get(kind, ()) if "validation-record" in each["from"]]:
+            kept[kind] = found
+    kept |= {"check": checks} if checks else {}
     pending = [
         address for address in blocks if address.partition(".")[0] in types or "validation-zone" in address
     ]
@@ -194,21 +207,24 @@ def test_destroying_a_cluster_keeps_the_records_of_its_neighbors(account: Accoun
     assert wildcard in needed
     assert len(needed) == 2
     shop = CONFIG.format(name="shop", domain="example.com")
+    [zone_setting] = re.findall(
+        r'hosted_zone_id = "\w+"', account.run_cli("shop", shop, "doctor", "--account")
+    )
+    log = account.directory / "emulator.log"
+    seen = len(read_requests(log))
     account.apply("shop", shop)
 
-    report = account.run_cli("shop", shop, "doctor", "--account")
-    assert "the cluster's records also renew *.example.com" in report
-    assert f'set hosted_zone_id = "{zone}"' in report
-    output = account.run_cli("shop", shop, "destroy", "--confirm", "shop")
-    assert f"kept the DNS record {wildcard.removesuffix('.')}" in output
+    account.run("shop", shop, "destroy", "-auto-approve", "-refresh=false")
+    policies = print_policies(shop + zone_setting, "deploy", "domain")
+    assert find_denied_requests(policies, read_requests(log)[seen:]) == set()
     assert account.list_names(zone, "CNAME") == needed
     assert account.list_names(zone, "A") == {"blog.example.com.", "*.blog.example.com."}
     assert "Check block" not in account.run("blog", blog, "plan", "-detailed-exitcode")
 
 
 @pytest.mark.weekly
-@pytest.mark.parametrize("cli", ["newest"])
-def test_a_stack_of_0_12_keeps_its_certificate_record_and_load_balancer(
+@pytest.mark.parametrize("cli", ["newest", "opentofu", "oldest"])
+def test_a_stack_of_0_12_keeps_its_certificate_records_and_load_balancer(
     account: Account, tmp_path: Path
 ) -> None:
     if not has_release("0.12.0"):
@@ -225,15 +241,23 @@ def test_a_stack_of_0_12_keeps_its_certificate_record_and_load_balancer(
     account.apply("shop", released)
     ids = account.read_ids("shop")
     assert {"aws_acm_certificate", "aws_lb", "aws_route53_record"} <= {each.partition(".")[0] for each in ids}
+    [validation] = account.list_names(zone, "CNAME")
+
+    assert "0 changed, 0 destroyed" in account.apply("shop", config)
+    upgraded = account.read_ids("shop")
+    [(forgotten, _)] = ids.items() - upgraded.items()
+    assert "validation-record" in forgotten
 
     undelegated = account.add_zone("eu.example.com")  # 0.12.0 would move the records there.
     output = account.apply("shop", config)
     assert "0 added, 0 changed, 0 destroyed" in output
     assert f"shop.eu.example.com is in {zone}, and the search finds {undelegated}" in output
-    assert account.read_ids("shop") == ids
+    assert account.read_ids("shop") == upgraded
     assert "Check block" not in account.run(
         "shop", f'{config}hosted_zone_id = "{zone}"', "plan", "-detailed-exitcode"
     )
+    account.run("shop", config, "destroy", "-auto-approve")
+    assert account.list_names(zone, "CNAME") == {validation}
 
 
 @pytest.mark.weekly
@@ -271,26 +295,46 @@ def test_an_internal_service_gets_names_in_the_zones_of_another_account(account:
 
 @pytest.mark.weekly
 @pytest.mark.parametrize("cli", ["newest"])
-def test_deploy_keeps_the_validation_record_of_a_former_name(account: Account) -> None:
+def test_terraform_keeps_the_validation_record_of_a_former_name(account: Account) -> None:
     zone = account.add_zone("example.com")
-    wildcard = account.add_certificate(zone, "*.example.com")
-    (account.directory / "stack/assets").symlink_to(
-        account.directory / "shop-project/cdktf.out/stacks/aws/assets"
-    )
     for domain in ("example.com", "shop.example.com"):
-        output = account.run_cli("shop", CONFIG.format(name="shop", domain=domain), "deploy", "--yes")
-    assert "warning: Terraform deletes a validation record" in output
-    assert "The plan has changed" not in output
-    assert wildcard in account.list_names(zone, "CNAME")
+        account.apply("shop", CONFIG.format(name="shop", domain=domain))
+    assert len(account.list_names(zone, "CNAME")) == 2
     assert account.list_names(zone, "A") == {"shop.example.com."}
 
 
+def with_dns_role(domain: str) -> str:
+    """A configuration whose validation record is a resource."""
+    return CONFIG.format(name="shop", domain=domain) + f'hosted_zone_role_arn = "{DNS_ROLE}"\n'
+
+
 @pytest.mark.weekly
-@pytest.mark.parametrize("cli", ["newest"])
-def test_the_command_in_the_warning_keeps_the_record_from_terraform(account: Account) -> None:
+@pytest.mark.parametrize("cli", [None])
+def test_the_cli_keeps_the_validation_records_in_another_account(account: Account) -> None:
+    account.move_dns_to_another_account()
     zone = account.add_zone("example.com")
     wildcard = account.add_certificate(zone, "*.example.com")
-    old, new = (CONFIG.format(name="shop", domain=each) for each in ("example.com", "shop.example.com"))
+    report = account.run_cli("shop", with_dns_role("example.com"), "doctor", "--account")
+    assert "the cluster's records also renew *.example.com" in report
+    for domain in ("example.com", "shop.example.com"):
+        output = account.run_cli("shop", with_dns_role(domain), "deploy", "--yes")
+    assert "warning: Terraform deletes a validation record" in output
+    assert "The plan has changed" not in output
+    assert account.list_names(zone, "A") == {"shop.example.com."}
+    needed = account.list_names(zone, "CNAME")
+    assert wildcard in needed
+    output = account.run_cli("shop", with_dns_role(domain), "destroy", "--confirm", "shop")
+    assert "kept the DNS record" in output
+    assert account.list_names(zone, "CNAME") == needed
+
+
+@pytest.mark.weekly
+@pytest.mark.parametrize("cli", [None])
+def test_the_command_in_the_warning_keeps_the_record_from_terraform(account: Account) -> None:
+    account.move_dns_to_another_account()
+    zone = account.add_zone("example.com")
+    wildcard = account.add_certificate(zone, "*.example.com")
+    old, new = map(with_dns_role, ("example.com", "shop.example.com"))
     account.apply("shop", old)
     findings = review_change(synthesized_stacks(old), synthesized_stacks(new))["aws"].findings
     [warning] = [each.message for each in findings if each.effect == "shared"]

@@ -15,7 +15,7 @@ import pytest
 from attrs import define
 from emulators import run_emulator
 from fake_aws.account import create_prerequisites
-from pipeline_policies import find_denied, read_calls
+from pipeline_policies import find_denied_requests, print_policies, read_requests
 from real_plans import assert_predicted
 from real_terraform import (
     apply_and_check,
@@ -184,7 +184,8 @@ def test_apply_and_destroy(example: str, cli: str, cluster: Cluster) -> None:  #
     assert "Changes to Outputs" not in plan, plan[-8000:]
     cluster.destroy()
     if example == "aws":
-        assert find_denied("deploy", read_calls(cluster.directory.with_name("emulator.log"))) == set()
+        requests = read_requests(cluster.directory.with_name("emulator.log"))
+        assert find_denied_requests(print_policies(cluster.config, "deploy"), requests) == set()
 
 
 @pytest.mark.weekly

@@ -20,7 +20,7 @@ from control_plane import connect, control_plane, wait_until
 from doc_pages import blocks
 from emulators import run_emulator
 from installation import README, Computer, find_uv, read_commands
-from pipeline_policies import find_denied, read_calls
+from pipeline_policies import find_denied_requests, print_policies, read_calls, read_requests
 from provider_mirror import FAST_PLUGINS
 from real_terraform import find_mirror
 from running_provider import run_aws_provider
@@ -236,14 +236,15 @@ def test_fargate_survives_failed_updates_and_a_lost_state(project: Project, aws:
     state = project.directory / "terraform.shop-aws.tfstate"
     saved = state.rename(project.directory / "saved")
     assert "a cluster named shop exists" in project.run("aether-infra deploy --yes", 3)
-    assert find_denied("plan", read_calls(log)[seen:]) == set()
+    config = (project.directory / "aether.toml").read_text("utf-8")
+    assert find_denied_requests(print_policies(config, "plan"), read_requests(log)[seen:]) == set()
     assert (count_vpcs(aws), len(efs.describe_file_systems()["FileSystems"])) == (1, 1)
     saved.replace(state)
 
     fail_update(project)
     destroy(project, aws, log)
     assert efs.describe_file_systems()["FileSystems"] == []
-    assert find_denied("deploy", read_calls(log)) == set()
+    assert find_denied_requests(print_policies(config, "deploy"), read_requests(log)) == set()
 
 
 @pytest.fixture

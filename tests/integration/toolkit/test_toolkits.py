@@ -284,7 +284,7 @@ def assert_needs_no_checkout(project: Path) -> None:
     installed = Path(cli("docs", "--path").strip())
     assert installed.is_relative_to(project.resolve())
     assert cli("docs").splitlines() == list_reference_files()
-    assert cli("docs", "aws-deploy-policy") == (ROOT / "policies/aws-deploy-policy.json").read_text("utf-8")
+    assert cli("docs", "checkov.yaml") == (ROOT / "policies/checkov.yaml").read_text("utf-8")
     cli("init", "--cloud", "kubernetes", "--demo", "--yes", "--output", str(project.parent / "aether.toml"))
     assert {path: (project.parent / "demo" / path).read_bytes() for path in read_demo()} == read_demo()
 

@@ -1,6 +1,5 @@
 """A bucket for the access logs of load balancers."""
 
-from cdktf_cdktf_provider_aws.s3_bucket import S3Bucket
 from cdktf_cdktf_provider_aws.s3_bucket_lifecycle_configuration import (
     S3BucketLifecycleConfiguration,
     S3BucketLifecycleConfigurationRule,
@@ -13,8 +12,9 @@ from cdktf_cdktf_provider_aws.s3_bucket_public_access_block import S3BucketPubli
 from constructs import Construct
 
 from aether_infra.aws.constructs.account import account_id
-from aether_infra.aws.constructs.buckets import block_public_access, deny_plain_http, shorten_bucket_name
+from aether_infra.aws.constructs.buckets import add_bucket, block_public_access, deny_plain_http
 from aether_infra.aws.constructs.identity import Statement, policy_document
+from aether_infra.aws.names import bucket_stem
 from aether_infra.config.shared_tables import SHARED_DEFAULTS
 from aether_infra.terraform.protection import add_protection
 
@@ -41,10 +41,9 @@ class AccessLogBucket(Construct):
         protect: bool = True,
     ) -> None:
         super().__init__(scope, id_)
-        self.bucket = S3Bucket(
+        self.bucket = add_bucket(
             self,
-            "Resource",
-            bucket_prefix=f"{shorten_bucket_name(name, limit=36)}-",
+            bucket_prefix=f"{bucket_stem(name, limit=36)}-",
             force_destroy=not protect,
         )
         # S3 would reject the deletion too, but only after Terraform has deleted the bucket policy.

@@ -1,22 +1,21 @@
-"""The names and access settings of every bucket that a stack creates."""
+"""The creation and the access settings of every bucket of a stack."""
 
-from typing import Final
+from typing import Any
 
 from cdktf_cdktf_provider_aws.s3_bucket import S3Bucket
 from cdktf_cdktf_provider_aws.s3_bucket_public_access_block import S3BucketPublicAccessBlock
 from constructs import Construct
 
 from aether_infra.aws.constructs.identity import Condition, Statement
-from aether_infra.aws.constructs.ids import allowed_name
-from aether_infra.cluster.names import resource_name
-
-RESERVED_PREFIXES: Final = ("amzn-s3-demo-", "sthree-")
-"""Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrules.html (as of 2026-11)."""
+from aether_infra.aws.lifecycle import PROVIDER_VERSION
+from aether_infra.terraform.provider_version import pin_provider_version
 
 
-def shorten_bucket_name(name: str, *, limit: int) -> str:
-    """Return a valid prefix for a bucket's name. A `bucket_prefix` has at most 37 characters."""
-    return resource_name(allowed_name(name, *RESERVED_PREFIXES), limit=limit)
+def add_bucket(scope: Construct, **arguments: Any) -> S3Bucket:
+    """Add the bucket of a construct, and require a provider that can create it in every partition."""
+    bucket = S3Bucket(scope, "Resource", **arguments)
+    pin_provider_version(bucket, "aws", PROVIDER_VERSION)
+    return bucket
 
 
 def block_public_access(scope: Construct, bucket: S3Bucket) -> S3BucketPublicAccessBlock:

@@ -11,9 +11,10 @@ from cdktf_cdktf_provider_aws.s3_object import S3Object
 from constructs import Construct
 
 from aether_infra.aws.constructs.account import dns_suffix, partition, region
-from aether_infra.aws.constructs.buckets import block_public_access, deny_plain_http, shorten_bucket_name
+from aether_infra.aws.constructs.buckets import add_bucket, block_public_access, deny_plain_http
 from aether_infra.aws.constructs.identity import ServiceRole, Statement, policy_document
 from aether_infra.aws.formats import BUNDLE_BUCKET
+from aether_infra.aws.names import bucket_stem
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.terraform.argument_checks import find_value_problems
 from aether_infra.terraform.builtin import resource_address
@@ -89,10 +90,9 @@ class StoredBundle(Construct):
         return TerraformLocal(self, "url", f"{url}?versionId=${{urlencode({self._version})}}").as_string
 
     def _add_bucket(self, name: str) -> S3Bucket:
-        bucket = S3Bucket(
+        bucket = add_bucket(
             self,
-            "Resource",
-            bucket_prefix=f"{shorten_bucket_name(name, limit=29)}-bundle-",
+            bucket_prefix=f"{bucket_stem(name, limit=29)}-bundle-",
             force_destroy=True,
             lifecycle=DELETE_LAST,
         )

@@ -11,6 +11,7 @@ from cdktf_cdktf_provider_aws.acm_certificate_validation import AcmCertificateVa
 from cdktf_cdktf_provider_aws.route53_record import Route53Record, Route53RecordAlias
 from constructs import Construct
 
+from aether_infra.aws.constructs.validation_function import ValidationFunction
 from aether_infra.aws.constructs.zone_search import (
     ZoneSearch,
     name_setting,
@@ -19,9 +20,18 @@ from aether_infra.aws.constructs.zone_search import (
 )
 from aether_infra.aws.host_names import ADDITIONAL_NAME, find_long_names, find_unlisted_names, validated_name
 from aether_infra.terraform.argument_checks import find_item_problems, find_references, reject
-from aether_infra.terraform.component import Component, MetaArguments, is_own_stack, use_provider_of
+from aether_infra.terraform.builtin import DataResource, resource_address
+from aether_infra.terraform.component import (
+    Component,
+    MetaArguments,
+    is_own_stack,
+    provider_of,
+    use_provider_of,
+)
 from aether_infra.terraform.domain import DomainConstruct
+from aether_infra.terraform.moves import Forgotten
 from aether_infra.terraform.signature import validated
+from aether_infra.terraform.strings import to_token
 from aether_infra.terraform.tree import stack_of
 
 
@@ -39,6 +49,12 @@ class _Host:
     @property
     def prefix(self) -> str:
         return prefix_of(self.name) if self.is_additional else ""
+
+    @property
+    def validation_record_id(self) -> str:
+        """The construct id of the validation record, if Terraform manages it."""
+        prefix = prefix_of(validated_name(self.name)) if self.is_additional else ""
+        return f"{prefix}validation-record"
 
     @property
     def zone_argument(self) -> str:
@@ -63,6 +79,9 @@ class Domain(DomainConstruct):
         additional_names: further host names, or wildcards such as `*.example.com`. Each gets a record, and a
             certificate of its own, so that adding or removing one does not affect the others.
         additional_zone_ids: the zone of each additional name that is in neither `zone_id` nor `private_zone_id`.
+        keep_validation_records: whether a Lambda function with a new IAM role creates the certificates' validation
+            records. They then outlive the stack, because the account's other certificates for a name need the same
+            record. With False, Terraform deletes them. Default: True, unless `provider` is not the load balancer's.
         meta: `provider` and `depends_on`: see `Component`.
 
     Attributes:
@@ -80,6 +99,7 @@ class Domain(DomainConstruct):
         private_zone_id: str | None = None,
         additional_names: Sequence[str] = (),
         additional_zone_ids: Mapping[str, str] | None = None,
+        keep_validation_records: bool | None = None,
         **meta: Unpack[MetaArguments],
     ) -> None:
         other_zones = additional_zone_ids or {}
@@ -97,6 +117,7 @@ class Domain(DomainConstruct):
             for each in additional_names
         ]
         self.zone_id = self._host.zone_id
+        self._keeps_records = keep_validation_records
         self._validations: dict[str, AcmCertificateValidation] = {}
         self._validation_records: dict[str, Route53Record] = {}
         self._certificate_resources: list[TerraformResource] = []
@@ -138,6 +159,12 @@ class Domain(DomainConstruct):
             remedy = "Use a shorter name, or pass certificate_arn= to the load balancer"
             too_long = find_long_names(each.name for each in hosts)
             reject(f"a host name of {self.node.path} {each}. {remedy}" for each in too_long)
+        if self._keeps_records is None:
+            # A provider of the domain's own is usually a role in a central account that may only change records.
+            is_own = (
+                user and stack_of(user) is self._stack and provider_of(self) not in {None, provider_of(user)}
+            )
+            self._keeps_records = not is_own
         for host in hosts:
             if host.name not in self._validations:
                 self._validations[host.name] = self._request_certificate(host)
@@ -153,40 +180,73 @@ class Domain(DomainConstruct):
             validation_method="DNS",
             lifecycle=TerraformResourceLifecycle(create_before_destroy=True),
         )
-        # If two resources managed one record, removing either of them would delete it.
-        shared_by = validated_name(host.name)
-        if shared_by not in self._validation_records:
-            self._validation_records[shared_by] = self._add_validation_record(host, certificate)
+        option = f"one({resource_address(certificate)}.domain_validation_options)"
+        add_record = self._add_kept_record if self._keeps_records else self._add_managed_record
+        record = add_record(host, option)
         validation = AcmCertificateValidation(
             self,
             f"{host.prefix}validation",
             certificate_arn=certificate.arn,
-            validation_record_fqdns=[self._validation_records[shared_by].fqdn],
-            lifecycle=TerraformResourceLifecycle(create_before_destroy=True),
+            validation_record_fqdns=[to_token(f'trimsuffix({option}.resource_record_name, ".")')],
+            depends_on=[record],
+            # The name follows from the certificate, so another expression for it must not repeat the validation.
+            lifecycle=TerraformResourceLifecycle(
+                create_before_destroy=True, ignore_changes=["validation_record_fqdns"]
+            ),
         )
         self._certificate_resources += [certificate, validation]
         return validation
 
-    def _add_validation_record(self, host: _Host, certificate: AcmCertificate) -> Route53Record:
+    @cached_property
+    def _function(self) -> ValidationFunction:
+        zone_ids = {each.name: self._remember_zone(each) for each in (self._host, *self._additional_hosts)}
+        return ValidationFunction(self, "validation-function", zone_ids=zone_ids)
+
+    def _remember_zone(self, host: _Host) -> str:
+        """Keep the zone that the search has found first, as the host's other records do."""
+        zone = DataResource(
+            self,
+            f"{host.prefix}record-zone",
+            input={"id": host.zone_id},
+            triggers_replace={"name": host.name},
+            lifecycle=TerraformResourceLifecycle(ignore_changes=["input"]) if host.is_searched else None,
+        )
+        return to_token(f"{resource_address(zone)}.input.id")
+
+    def _add_kept_record(self, host: _Host, option: str) -> TerraformResource:
+        """Create the validation record with the function. `option` is the expression that describes the record."""
+        if not self.node.try_find_child(host.validation_record_id):
+            Forgotten(self, host.validation_record_id, "aws_route53_record")
+        return self._function.create_record(
+            f"{host.prefix}record",
+            host_name=host.name,
+            name=to_token(f"{option}.resource_record_name"),
+            value=to_token(f"{option}.resource_record_value"),
+        )
+
+    def _add_managed_record(self, host: _Host, option: str) -> TerraformResource:
+        """Create the validation record as a resource. `option` is the expression that describes the record."""
+        # If two resources managed one record, removing either of them would delete it.
+        shared_by = validated_name(host.name)
+        if shared_by in self._validation_records:
+            return self._validation_records[shared_by]
         ignored = ["zone_id"] if host.is_searched else []
-        prefix = ""
         if host.is_additional:
-            prefix = prefix_of(validated_name(host.name))
             # The resource's id already determines these values. They are unknown while another certificate takes over
             # the record. Terraform would then replace the record, and so delete what it has just written.
             ignored += ["name", "type", "records"]
-        option = f"one({certificate.fqn}.domain_validation_options)"
-        return Route53Record(
+        self._validation_records[shared_by] = Route53Record(
             self,
-            f"{prefix}validation-record",
+            host.validation_record_id,
             zone_id=host.zone_id,
-            name=f"${{{option}.resource_record_name}}",
-            type=f"${{{option}.resource_record_type}}",
-            records=[f"${{{option}.resource_record_value}}"],
+            name=to_token(f"{option}.resource_record_name"),
+            type=to_token(f"{option}.resource_record_type"),
+            records=[to_token(f"{option}.resource_record_value")],
             ttl=60,
             allow_overwrite=True,  # Another certificate may have created the same record.
             lifecycle=TerraformResourceLifecycle(create_before_destroy=True, ignore_changes=ignored or None),
         )
+        return self._validation_records[shared_by]
 
     def _expect_private_clients(self) -> None:
         """Warn once that the zone must be public. Call this for an internal load balancer that gets a certificate."""

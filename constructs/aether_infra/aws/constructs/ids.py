@@ -38,11 +38,6 @@ def iterate[Item: str | None](item: Item) -> tuple[TerraformIterator | None, Ite
     return items, Token.as_string(items.value)
 
 
-def allowed_name(name: str, *reserved: str) -> str:
-    """Prefix a name with `aether-` if it starts with a prefix that AWS reserves."""
-    return f"aether-{name}" if name.startswith(reserved) else name
-
-
 def moved_from(scope: Construct, id_: str, resource: TerraformResource) -> str:
     """Add a `moved` block from the construct id that a resource had in `scope`, and return the former address."""
     former = TerraformElement(scope, id_).friendly_unique_id

@@ -22,10 +22,10 @@ def add_function(
     name: str,
     description: str,
     role: ServiceRole,
-    logs: Logs,
+    logs: Logs | None = None,
     depends_on: Sequence[ITerraformDependable] | None = None,
 ) -> LambdaFunction:
-    """Add a function that runs the `handler` of a module, such as `rollout_gate`."""
+    """Add a function that runs the `handler` of a module, such as `rollout_gate`. Without `logs`, it logs nothing."""
     code = add_asset(scope, "code", f"{module.replace('_', '-')}.zip", _pack(module))
     return LambdaFunction(
         scope,
@@ -38,7 +38,7 @@ def add_function(
         filename=code.path,
         source_code_hash=Fn.filebase64sha256(code.path),
         timeout=900,  # seconds, the maximum
-        logging_config={"log_format": "JSON", "log_group": logs.name},
+        logging_config={"log_format": "JSON", "log_group": logs.name} if logs else None,
         depends_on=depends_on,
     )
 

@@ -11,10 +11,11 @@ from cdktf_cdktf_provider_aws.vpc_security_group_egress_rule import VpcSecurityG
 from cdktf_cdktf_provider_aws.vpc_security_group_ingress_rule import VpcSecurityGroupIngressRule
 from constructs import Construct
 
-from aether_infra.aws.constructs.ids import allowed_name, construct_id, iterate, label
+from aether_infra.aws.constructs.ids import construct_id, iterate, label
 from aether_infra.aws.constructs.inline_rules import reject_inline_rules
 from aether_infra.aws.formats import GROUP_ID
 from aether_infra.aws.limits import GROUP_RULES
+from aether_infra.aws.names import allowed_name
 from aether_infra.cluster.networks import NOBODY
 from aether_infra.cluster.tokens import LIST_TOKEN, TOKEN, is_unknown
 from aether_infra.errors import Problem

@@ -18,10 +18,12 @@ from aether_infra.aws.constructs.cluster import AwsArguments
 from aether_infra.aws.constructs.identity import configure_roles
 from aether_infra.aws.constructs.requirement_documents import describe_parts
 from aether_infra.aws.constructs.requirement_record import record_requirements
+from aether_infra.aws.lifecycle import PROVIDER_VERSION
 from aether_infra.aws.regions import partition
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.terraform.manager_construct import ManagerArguments
 from aether_infra.terraform.protection import add_protection
+from aether_infra.terraform.provider_version import pin_provider_version
 from aether_infra.terraform.stack import InfrastructureStack
 from aether_infra.terraform.strings import escape_template
 
@@ -57,7 +59,7 @@ class AwsStack(InfrastructureStack[AwsConfig]):
         super().__init__(scope, id_, config, AwsConfig)
         aws = self.section
         ignored = list(map(escape_template, aws.ignore_tags))
-        AwsProvider(
+        provider = AwsProvider(
             self,
             "aws",
             region=aws.region,
@@ -66,6 +68,7 @@ class AwsStack(InfrastructureStack[AwsConfig]):
             allowed_account_ids=list(aws.allowed_account_ids) or None,
             ignore_tags=[AwsProviderIgnoreTags(key_prefixes=ignored)] if ignored else None,
         )
+        pin_provider_version(provider, "aws", PROVIDER_VERSION)
         self.network = self._add_network()
         self.registry = self._add_registry()
         self.domain = self._add_domain()
@@ -153,6 +156,7 @@ class AwsStack(InfrastructureStack[AwsConfig]):
             private_zone_id=aws.private_hosted_zone_id,
             additional_names=aws.additional_domains,
             additional_zone_ids=aws.additional_hosted_zone_ids,
+            keep_validation_records=aws.keeps_validation_records,
             provider=provider,
         )
 
