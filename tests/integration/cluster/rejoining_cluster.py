@@ -221,7 +221,9 @@ class RejoiningCluster(local_cluster.Cluster):
         node = self.find_follower()
         container = node.containers[0]
         processes = containers.processes(container.process.pid)
-        (supervisor,) = (each for each in processes if b"supervisor.Main" in Path(f"/proc/{each}/cmdline").read_bytes())
+        (supervisor,) = (
+            each for each in processes if b"supervisor.Main" in Path(f"/proc/{each}/cmdline").read_bytes()
+        )
         with self.sparing(node):
             node.is_planned = True
             os.kill(supervisor, signal.SIGSTOP)

@@ -46,15 +46,19 @@ final class WriteProbe {
             }
             findings.probeFails = false;
         } catch (IOException error) {
-            // A rejected key proves nothing, because a rotation of the keys may be in progress.
-            boolean isRejected = Http.hasStatus(error, 401) || Http.hasStatus(error, 403);
-            if (!isRejected && !findings.probeFails) {
+            boolean hasFailed = isFailedWrite(error);
+            if (hasFailed && !findings.probeFails) {
                 Log.line("the cluster does not accept writes: " + error.getMessage());
             }
-            findings.probeFails = !isRejected;
+            findings.probeFails = hasFailed;
         }
         written = reports;
         sinceProbe.reset();
+    }
+
+    /** A rejected key proves nothing, because a rotation may be in progress. Nor does the connection of a node that stops. */
+    private static boolean isFailedWrite(IOException error) {
+        return error instanceof SocketTimeoutException || (error instanceof Http.StatusException response && response.status >= 500);
     }
 
     /** In a livelock, a write commits if its hash is lower than that of the one that is stuck. So the probe can succeed. */
