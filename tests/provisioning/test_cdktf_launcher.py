@@ -21,6 +21,11 @@ TERRAFORM = """
 import os, signal, sys, time
 if "init" in sys.argv:
     sys.exit(0 if "-reconfigure" in sys.argv else os.environ["INIT_ERROR"])
+if "destroy" in sys.argv and "DESTROY_ERRORS" in os.environ:
+    with open("calls", "a+") as calls:
+        print(*sys.argv[1:], file=calls)
+        calls.seek(0)
+        sys.exit(os.environ["DESTROY_ERRORS"].split(";")[len(calls.readlines()) - 1] or 0)
 if "untaint" in sys.argv:
     os.kill(os.getppid(), signal.SIGTERM)
 else:
@@ -87,6 +92,30 @@ def test_another_backend_is_used_if_it_has_a_state(tmp_path: Path, monkeypatch, 
     resource = {"mode": "managed", "type": "terraform_data", "instances": [{"attributes": {"id": "1"}}]}
     Path("prod").write_text(json.dumps({"resources": [resource]}), "utf-8")
     assert cdktf_terraform.main(["init"]) == 0
+
+
+@pytest.mark.parametrize(
+    ("errors", "code", "repetitions"),
+    [
+        ("unexpected state 'deleting';unexpected state 'deleting';", 0, 2),
+        ("unexpected state 'deleting';the VPC has members", 1, 1),
+        ("unexpected state 'deleting';" * 4, 1, 3),
+        ("Instance cannot be destroyed: digitalocean_droplet_autoscale", 1, 0),
+    ],
+    ids=["deleted", "another error follows", "stuck", "not approved"],
+)
+def test_destroy_continues_while_the_droplets_pool_is_being_deleted(
+    errors: str, code: int, repetitions: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv(SESSION_VARIABLE, str(tmp_path))
+    monkeypatch.setenv("DESTROY_ERRORS", errors)
+    monkeypatch.setattr(cdktf_terraform, "POOL_PAUSE_SECONDS", 0)
+    monkeypatch.setattr(cdktf_terraform, "POOL_ATTEMPTS", 3)
+    assert cdktf_terraform.main(["destroy"]) == code
+    assert Path("calls").read_text("utf-8").splitlines() == [
+        "destroy",
+        *["destroy -auto-approve"] * repetitions,
+    ]
 
 
 def test_an_edit_of_the_state_ends_before_the_command_does(stack: Path) -> None:

@@ -8,6 +8,7 @@ import os
 import shlex
 import subprocess
 import sys
+import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -25,6 +26,13 @@ from aether_infra.remote.executables import handle_signals
 
 STDOUT: Final = 1
 STDERR: Final = 2
+POOL_ERROR: Final = b"unexpected state 'deleting'"
+"""How DigitalOcean's provider fails once the API has accepted the deletion of an autoscale pool.
+
+Source: https://github.com/digitalocean/terraform-provider-digitalocean/issues/1605 (as of 2026-12).
+"""
+POOL_ATTEMPTS: Final = 40
+POOL_PAUSE_SECONDS: Final = 15
 type Writer = Callable[[bytes], object]
 
 
@@ -35,6 +43,8 @@ def main(arguments: Sequence[str]) -> int:
         with session.running_terraform():
             if arguments[0] == "init" and "-migrate-state" not in arguments:
                 return _initialize(session, arguments)
+            if arguments[0] == "destroy":
+                return _destroy(session, arguments)
             return _run(session, arguments, partial(_write, STDERR))
     except AetherInfraError as error:
         report(f"error: {error}")
@@ -55,6 +65,31 @@ def _initialize(session: Session, arguments: Sequence[str]) -> int:
     if not _has_state(stack):
         raise _backend_changed(stack)
     return _run(session, [*arguments, "-reconfigure"], partial(_write, STDERR))
+
+
+def _destroy(session: Session, arguments: Sequence[str]) -> int:
+    """Run `destroy`, and continue it while only the deletion of the Droplets' pool is in the way."""
+    code, errors = _run_and_read_errors(session, arguments)
+    if POOL_ERROR not in errors:
+        return code
+    for _ in range(POOL_ATTEMPTS):
+        if code == 0 or session.is_stopping or (POOL_ERROR not in errors and b"autoscale" not in errors):
+            break
+        report("DigitalOcean has accepted the deletion of the autoscale pool, despite that error. Waiting")
+        time.sleep(POOL_PAUSE_SECONDS)
+        # The first run has asked for the approval.
+        code, errors = _run_and_read_errors(session, [*arguments, "-auto-approve"])
+    return code
+
+
+def _run_and_read_errors(session: Session, arguments: Sequence[str]) -> tuple[int, bytes]:
+    errors = bytearray()
+
+    def copy(chunk: bytes) -> None:
+        errors.extend(chunk)
+        _write(STDERR, chunk)
+
+    return _run(session, arguments, copy), bytes(errors)
 
 
 def _has_state(stack: Path) -> bool:
