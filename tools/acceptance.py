@@ -91,7 +91,7 @@ def check_cluster(cloud: str, url: str | None) -> None:
         aether_infra("key")
     key = output.getvalue().strip()
     check_responses(url, key)
-    aether_infra("restart", "--all", "--yes")
+    aether_infra("restart", "--all")
     check_responses(url, key)
     aether_infra("status")
 

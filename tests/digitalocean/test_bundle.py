@@ -13,6 +13,7 @@ from vm_scripts import run_script
 
 from aether_infra.bundle.archive import pack_bundle
 from aether_infra.clouds import load_config_text
+from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.scripts import render_template
 from aether_infra.digitalocean.config import DigitaloceanConfig
 from aether_infra.digitalocean.constructs.bundle import BundleStore
@@ -46,7 +47,8 @@ def test_a_region_without_spaces_uses_the_nearest_one() -> None:
     stack = TerraformStack(Testing.app(), "shop")
     regions = ("fra1", "nyc1", "atl1", TerraformVariable(stack, "region").string_value)
     stores = [
-        BundleStore(stack, f"store-{index}", name="shop", region=each) for index, each in enumerate(regions)
+        BundleStore(stack, f"store-{index}", cluster=AetherCluster(name="shop"), region=each)
+        for index, each in enumerate(regions)
     ]
     *known, unknown = (read_block(each.bucket)["region"] for each in stores)
     assert known == ["fra1", "nyc3", "nyc3"]

@@ -16,8 +16,8 @@ JAVA = SOURCE / "bundle/java"
 PAGE = (ROOT / "docs/reference/aether-bugs.md").read_text("utf-8")
 CHECKS = "Bugs that `app deploy` checks for"
 WORKAROUNDS = "Bugs that the CLI and the supervisor work around"
-NOT_CHECKS = {"release_checks.check_release"}
-"""It only reports what the checks have found."""
+NOT_CHECKS = {"release_checks.check_release", "slice_checks._check_envelope"}
+"""One only reports what the checks have found. The other rejects a JAR of another SDK, which is not a bug of Aether."""
 
 
 @frozen

@@ -22,7 +22,7 @@ class DirectAether(DemoAether):
     unreachable: set[str] = field(factory=set, init=False)
     """Addresses of unreachable nodes; `*` matches all."""
 
-    async def request(self, node: Node, method: str, path: str) -> tuple[int, Any]:
+    async def request(self, node: Node, method: str, path: str, **_: object) -> tuple[int, Any]:
         if not self.unreachable & {"*", node.address}:
             now = self.cloud.clock()
             for instance in self.cloud.instances.values():

@@ -44,6 +44,8 @@ def health_with(respond_as_node_3: Callable[[httpx.Request], Any]) -> tuple[Heal
         if request.url.host == "10.0.0.3":
             found = respond_as_node_3(request)
             return found if isinstance(found, httpx.Response) else httpx.Response(200, stream=found)
+        if request.url.path.startswith("/api/v1/"):  # Aether 1.0.0-alpha has no such routes.
+            return httpx.Response(404, stream=_json({}))
         ids = [{"id": node.node_id} for node in NODES]
         status = {"nodeId": f"node-{request.url.host[-1]}", "leader": "node-1", "cluster": {"nodes": ids}}
         return httpx.Response(200, stream=_json(status))
