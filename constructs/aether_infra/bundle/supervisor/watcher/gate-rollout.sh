@@ -3,8 +3,8 @@
 # A node that reaches no peer normally lets a rollout continue: the peers may not exist yet, or may need the update to
 # start. But if they ran when this node was stopped, the update has cut this node off, and would cut them off too.
 #
-# Reads: CUT_OFF_TIMEOUT DEPARTURE_FILE HEALTH_PORT MANAGEMENT_PORT others
-# Sets: DEPARTURE_FILE
+# Reads: CUT_OFF_TIMEOUT HEALTH_PORT MANAGEMENT_PORT others
+# Sets: nothing
 
 # `keep-notes.sh` copies this file to the node's next container.
 DEPARTURE_FILE=/tmp/departure
