@@ -9,7 +9,6 @@ SAFETY_TESTS = (
     "applications/**/test_*.py",
     "aws/test_*_gate.py",
     "cli/test_app*.py",
-    "cli/test_current_release.py",
     "cli/test_deploy.py",
     "cluster/test_*.py",
     "export/test_protection.py",
@@ -23,6 +22,7 @@ SAFETY_TESTS = (
     "provisioning/test_large_jars.py",
     "remote/test_restarts.py",
     "review/test_quorum.py",
+    "runtime/test_*.py",
 )
 
 

@@ -25,7 +25,8 @@ from aether_infra.cluster.markers import ROLES_OUTPUT
 VERSIONS = json.loads(lzma.decompress(STACKS_FILE.read_bytes()))
 REVISIONS = """
 aws_ecs_task_definition aws_lambda_invocation aws_ssm_association aws_ssm_document azurerm_virtual_machine_run_command
-google_compute_instance_template google_storage_bucket_object oci_core_instance_configuration terraform_data
+google_compute_instance_template google_storage_bucket_object oci_core_instance_configuration
+oci_objectstorage_object terraform_data
 """
 """Resource types that deliver the nodes' scripts and can only change by replacement."""
 DROPPED = "aws_ecr_lifecycle_policy"
