@@ -161,7 +161,7 @@ def test_two_branches_share_a_listener(cli: str, account: Account, tmp_path: Pat
     report = account.run(
         "aether-infra doctor branch.toml --account | grep -E 'listener|priority|requests for' || true", second
     )
-    assert [line.split()[0] for line in report.splitlines() if not line.startswith("warning:")] == ["ok"] * 4
+    assert [line.split()[0] for line in report.splitlines() if not line.startswith("warning:")] == ["ok"] * 5
     del account.calls[seen:]  # The pipeline does not run `doctor`, so its role need not allow those reads.
 
     # A copy of the file that keeps the first branch's host name.
