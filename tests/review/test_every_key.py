@@ -123,8 +123,10 @@ def test_only_a_change_of_release_restarts_the_whole_cluster(name: str) -> None:
         each.address for each in upgrade.changed if each.change.actions in {("create",), ("delete",)}
     }
     assert all("_release-since_" in each for each in addresses), addresses
-    for cost in (upgrade, compare(rc4, alpha)):
-        assert [each.kind for each in cost.findings if each.is_destructive] == ["quorum"]
+    assert [each.kind for each in upgrade.findings if each.is_destructive] == ["quorum"]
+    assert {each.kind for each in compare(rc4, alpha).findings if each.is_destructive} == {"quorum", "refused"}
+    unprotected = example.render(RC4 | {"cloud.image": DEFAULT_IMAGE, "cloud.protect": False})
+    assert not compare(rc4, unprotected).refused
     update = compare(rc4, example.render(RC4 | {"cloud.java_opts": "-Dstage=other"}))
     assert update.changed
     assert not update.needs_override

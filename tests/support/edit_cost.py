@@ -140,6 +140,8 @@ class Cost:
     """Whether Terraform rejects the plan of any stack."""
     needs_override: bool = False
     """Whether Terraform accepts a plan only with `aether_allow_destructive`."""
+    changes_release: bool = False
+    """Whether the nodes move to or from Aether 1.0.0-rc4."""
     accepted: list[Finding] = field(factory=list)
     """The findings in the stacks that plain Terraform applies."""
     changed: list[ResourceChange] = field(factory=list)
@@ -163,7 +165,7 @@ class Cost:
             for each in self.findings
             if each.is_destructive and each.kind not in {"refused", "protection"}
             # A restart of the whole cluster loses the quorum without deleting anything.
-            if not (self.needs_override and each.kind == "quorum")
+            if not (self.changes_release and each.kind == "quorum")
         ]
         named = {address for each in self.findings if each.is_destructive for address in each.addresses}
         gaps = [address for address in self.gaps if address in changed]
@@ -209,6 +211,7 @@ def compare(old: Mapping[str, Any], new: Mapping[str, Any], key: str = "") -> Co
         if not cost.refused and name in new:  # Terraform does not run for a removed stack.
             cost.changed += changes
         cost.needs_override |= _fails_release_guard(changes)
+        cost.changes_release |= any("_release-since_" in each.address for each in changes)
         if not (cost.refused or cost.needs_override):
             cost.accepted += review.findings
         cost.lost += [each.address for each in changes if _is_lost(each, changes)]

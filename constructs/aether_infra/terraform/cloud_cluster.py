@@ -75,8 +75,7 @@ class CloudCluster(ClusterConstruct):
                 pin_ports(self, self.cluster.ports)
                 self._pin_settings()
         self._pin_account()
-        if self.protect:
-            guard_release(self, self.cluster, runs_nodes=self._COMPUTE_TYPE.runs_nodes)
+        guard_release(self, self.cluster, protect=self.protect, runs_nodes=self._COMPUTE_TYPE.runs_nodes)
         super()._finish(*parts, network=network)
         if self._COMPUTE_TYPE.on_kubernetes and self._has_node_arguments:
             self._at_synthesis(self._warn_without_workload)

@@ -1,8 +1,11 @@
-"""Makes Terraform reject a plan that moves a running cluster to Aether 1.0.0-rc4, because that update cannot roll.
+"""Makes Terraform reject a plan that moves a running cluster to or from Aether 1.0.0-rc4, because that cannot roll.
 
 Two resources record the time of the plan that created them. Every protected cluster has the first, and one on
-1.0.0-rc4 also has the second. A plan that creates only the second therefore changes the release.
+1.0.0-rc4 also has the second. A plan that creates only the second therefore changes the release. The second is also
+protected against deletion, which stops the way back even for an earlier version of Aether Infra.
 """
+
+from typing import Final
 
 from cdktf import Postcondition, TerraformResourceLifecycle
 from constructs import Construct
@@ -18,10 +21,18 @@ from aether_infra.cluster.markers import (
 )
 from aether_infra.terraform.builtin import DataResource, resource_address
 from aether_infra.terraform.override import HOW_TO_OVERRIDE, allows_destructive
+from aether_infra.terraform.protection import add_protection
+
+GUARD_ID: Final = "release-since"
 
 
-def guard_release(scope: Construct, cluster: AetherCluster, *, runs_nodes: bool) -> None:
+def guard_release(scope: Construct, cluster: AetherCluster, *, protect: bool, runs_nodes: bool) -> None:
     """Add the guard to a protected cluster. `runs_nodes` is false for the Kubernetes cluster below a workload."""
+    if not protect:
+        # Only the address is needed, to unprotect the guard while other clusters of the stack stay protected.
+        add_protection(DataResource(scope, GUARD_ID), protect=False)
+        scope.node.try_remove_child(GUARD_ID)
+        return
     first_apply = DataResource(
         scope,
         "protected-since",
@@ -40,9 +51,10 @@ def guard_release(scope: Construct, cluster: AetherCluster, *, runs_nodes: bool)
             f"Revert the change. To accept the outage, {HOW_TO_OVERRIDE}."
         ),
     )
-    DataResource(
+    guard = DataResource(
         scope,
-        "release-since",
+        GUARD_ID,
         input={RELEASE_SINCE: STORED_PLAN_TIME},
         lifecycle=TerraformResourceLifecycle(ignore_changes=["input"], postcondition=[accepted]),
     )
+    add_protection(guard)

@@ -22,6 +22,7 @@ from synthesis import synthesized_directories
 from aether_infra.aws import ServiceRole
 from aether_infra.aws.constructs.bundle import StoredBundle
 from aether_infra.bundle.archive import digest_bundle, pack_bundle
+from aether_infra.cluster.cluster import AetherCluster
 
 pytestmark = [pytest.mark.timeout(1800), pytest.mark.parametrize("cli", ["newest"])]
 EMULATOR = Path(__file__).parents[2] / "fakes/fake_aws/emulator.py"
@@ -146,7 +147,7 @@ def test_an_existing_bucket_must_be_versioned_and_keeps_its_objects(account: Acc
     stack = TerraformStack(app, "team")
     AwsProvider(stack, "aws", region=REGION, default_tags=[{"tags": dict.fromkeys("abcdefghijk", "any")}])
     role = ServiceRole(stack, "role", name="shop", service="ecs-tasks.amazonaws.com")
-    StoredBundle(stack, "bundle", name="shop", bucket="acme", reader=role)
+    StoredBundle(stack, "bundle", cluster=AetherCluster(name="shop"), bucket="acme", reader=role)
     app.synth()
     synthesized, s3 = tmp_path / "out/stacks/team", account.client("s3")
     s3.create_bucket(Bucket="acme", CreateBucketConfiguration={"LocationConstraint": REGION})

@@ -103,6 +103,7 @@ def test_pushing_the_first_image_creates_the_registry(
     }
     noisy_cli = '#!/bin/sh\n[ "$1" = tag ] || echo Succeeded'
     files = {"push-image.sh": script, "main.tf.json": json.dumps(stack), "aether.tfvars": ""}
+    shutil.copy(module / "functions.sh", tmp_path)
     for name, text in (files | {"aws": noisy_cli, "docker": noisy_cli}).items():
         (tmp_path / name).write_text(text, "utf-8")
         (tmp_path / name).chmod(0o755)
