@@ -8,7 +8,6 @@ Sources, in https://github.com/pragmaticalabs/pragmatica (1.0.0-rc4):
 - [slices] SliceRoutes.java, SliceSpec.java and SliceManifest.java
 - [repository] MavenProtocolHandler.java
 - [seats] ClusterConfigRoutes.java and BootstrapModule.java
-- [keys] ApiKeyRoutes.java
 
 Changes take effect at once. A slice JAR with an entry `fail` cannot load, and the entry's content is the cause.
 """
@@ -53,9 +52,6 @@ ROUTES = (  # [routes]
     ("GET", "/api/v1/cluster/config", "VIEWER", "LEADER", "seats"),
     ("POST", "/api/v1/cluster/config", "OPERATOR", "LEADER", "describe"),
     ("POST", "/api/v1/cluster/scale", "OPERATOR", "LEADER", "resize"),
-    ("GET", "/api/v1/cluster/keys", "VIEWER", "LEADER", "list_keys"),
-    ("POST", "/api/v1/cluster/keys", "ADMIN", "LEADER", "create_key"),
-    ("POST", "/api/v1/cluster/keys/revoke/([^/]+)", "ADMIN", "LEADER", "revoke_key"),
     ("GET", "/api/v1/blueprints", "VIEWER", "LEADER", "blueprints"),
     ("POST", "/api/v1/blueprints", "ADMIN", "LEADER", "apply"),
     ("POST", "/api/v1/blueprints/deploy", "OPERATOR", "LEADER", "deploy"),
@@ -98,7 +94,6 @@ class State:
     seats_version: int = 1
     decisions: int = 0
     overrides: dict[str, str] = field(default_factory=dict)
-    keys: dict[str, str] = field(default_factory=lambda: {"bootstrap-admin": "ACTIVE"})
     files: dict[str, bytes] = field(default_factory=dict)
     blueprints: dict[str, dict[str, int]] = field(default_factory=dict)
     failures: dict[str, str] = field(default_factory=dict)
@@ -293,20 +288,6 @@ class RuntimeCluster:
         state.seats = count
         state.seats_version += 1
         return {"success": True}
-
-    def _list_keys(self, _: bytes) -> Any:
-        return [{"keyId": id_, "status": status} for id_, status in self.state.keys.items()]
-
-    def _create_key(self, body: bytes) -> Any:
-        id_ = json.loads(body)["keyId"]
-        self.state.keys[id_] = "ACTIVE"
-        return {"keyId": id_, "status": "ACTIVE"}
-
-    def _revoke_key(self, _: bytes, id_: str) -> Any:  # [keys]
-        if id_ not in self.state.keys:
-            raise RejectionError(404, f"API key not found: {id_}")
-        self.state.keys[id_] = "REVOKED"
-        return {"keyId": id_, "status": "REVOKED"}
 
     def _place(self, target: Target) -> dict[str, str]:
         """The state of each instance of a slice. A node has at most one."""

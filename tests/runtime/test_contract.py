@@ -5,7 +5,6 @@ Each test runs against the fake, and against three real nodes. They share one cl
     AETHER_NODE_JAR=aether-node.jar AETHER_NODE_RELEASE=1.0.0-rc4 pytest -m real tests/runtime/test_contract.py
 """
 
-import hashlib
 import re
 import time
 from contextlib import ExitStack, suppress
@@ -324,20 +323,6 @@ def test_a_description_of_the_cluster_replaces_the_limits_of_its_seats(api):
         7,
         version + 1,
     ]
-
-
-def test_the_bootstrap_key_is_replaced_and_revoked(api):
-    def list_keys():
-        return {each["keyId"]: each["status"] for each in api.fetch("/api/v1/cluster/keys")}
-
-    eventually(lambda: list_keys().get("bootstrap-admin") == "ACTIVE")
-    key = {"keyId": "unusable", "keyHash": hashlib.sha256(b"").hexdigest(), "authorizationRole": "ADMIN"}
-    audit = {"gracePeriodMs": 0, "operatorHint": "aether-infra"}
-    api.fetch("/api/v1/cluster/keys", "POST", key | audit | {"auditAction": "CREATED"})
-    revocation = audit | {"immediate": True}
-    api.fetch("/api/v1/cluster/keys/revoke/bootstrap-admin", "POST", revocation)
-    assert list_keys().items() >= {("bootstrap-admin", "REVOKED"), ("unusable", "ACTIVE")}
-    assert rejection(api.fetch, "/api/v1/cluster/keys/revoke/unknown", "POST", revocation).status == 404
 
 
 def test_a_dead_voter_keeps_its_seat_and_a_lost_quorum_leaves_only_local_routes(nodes):

@@ -24,6 +24,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
 
 /// Adds calls of hooks to Aether's instance methods. Every operation throws if the method is not as expected.
 ///
@@ -56,6 +57,13 @@ final class Patcher {
         });
     }
 
+    /// Calls a hook at the start of a method. The hook gets the object and all arguments, and returns the one at `index`.
+    void replaceArgument(String target, String method, int index, Class<?> hooks) {
+        var type = findMethod(read(target), method).methodTypeSymbol();
+        var argument = type.parameterType(index);
+        callAtStart(target, method, hooks, argument, code -> code.storeLocal(TypeKind.from(argument), code.parameterSlot(index)));
+    }
+
     /// Loads the changed classes now, so that nothing can fail after Aether has started.
     void install(Instrumentation jvm) throws ReflectiveOperationException {
         var remaining = new ConcurrentHashMap<>(changed);
@@ -79,10 +87,19 @@ final class Patcher {
     }
 
     private void insertAtStart(String target, String method, Class<?> hooks, ClassDesc hookResult) {
-        var type = findMethod(read(target), method).methodTypeSymbol();
-        if (!type.returnType().equals(ConstantDescs.CD_void)) {
+        if (!findMethod(read(target), method).methodTypeSymbol().returnType().equals(ConstantDescs.CD_void)) {
             throw new IllegalStateException(target + "." + method + " returns a value");
         }
+        callAtStart(target, method, hooks, hookResult, code -> {
+            if (hookResult.equals(ConstantDescs.CD_boolean)) {
+                var body = code.newLabel();
+                code.ifne(body).return_().labelBinding(body);
+            }
+        });
+    }
+
+    private void callAtStart(String target, String method, Class<?> hooks, ClassDesc hookResult, Consumer<CodeBuilder> useResult) {
+        var type = findMethod(read(target), method).methodTypeSymbol();
         var hookType = type.insertParameterTypes(0, ClassDesc.ofInternalName(target)).changeReturnType(hookResult);
         var hook = findHook(hooks, method, hookType);
         change(target, method, new CodeTransform() {
@@ -93,10 +110,7 @@ final class Patcher {
                     code.loadLocal(TypeKind.from(type.parameterType(index)), code.parameterSlot(index));
                 }
                 hook.call(code);
-                if (hookResult.equals(ConstantDescs.CD_boolean)) {
-                    var body = code.newLabel();
-                    code.ifne(body).return_().labelBinding(body);
-                }
+                useResult.accept(code);
             }
 
             @Override

@@ -9,7 +9,8 @@ import java.util.TreeSet;
 ///
 /// The argument `omit=NAME,NAME` leaves repairs out, so that a test can show the bug that each one repairs.
 public final class Repairs {
-    private static final List<Repair> ALL = List.of(new BatchIds(), new LateBatches(), new Drain());
+    private static final List<Repair> ALL =
+            List.of(new BatchIds(), new LateBatches(), new Drain(), new Readers(), new BootstrapKey());
 
     private static final String OMIT = "omit=";
 

@@ -9,8 +9,6 @@ import module java.base;
  */
 final class Aether {
     private static final String API = "/api/v1";
-    private static final String BOOTSTRAP_KEY = "bootstrap-admin";
-    private static final String UNUSABLE_KEY = "aether-infra-unusable";
     /** A description needs a source of nodes. Only Aether's simulator can create those of the type `forge`. */
     private static final String DESCRIPTION = """
             config_version = "1.0.0"
@@ -173,27 +171,6 @@ final class Aether {
         } else {
             var description = DESCRIPTION.formatted(Json.format(seats.cluster()), count);
             post("/cluster/config", Map.of("tomlContent", description, "expectedVersion", seats.version()));
-        }
-    }
-
-    /**
-     * Revokes the ADMIN key that Aether derives from the cluster's secret and prints. No rotation of the API keys changes it.
-     * Each new leader would create it again unless the cluster has another ADMIN key, so it gets one that nobody knows.
-     */
-    void revokeBootstrapKey() throws IOException {
-        var active = get(API + "/cluster/keys").items()
-                .filter(key -> key.get("status").text().equals("ACTIVE"))
-                .map(key -> key.get("keyId").text())
-                .toList();
-        if (!active.contains(UNUSABLE_KEY)) {
-            var hash = new byte[32];
-            new SecureRandom().nextBytes(hash);
-            post("/cluster/keys", Map.of("keyId", UNUSABLE_KEY, "keyHash", HexFormat.of().formatHex(hash), "gracePeriodMs", 0,
-                    "auditAction", "CREATED", "operatorHint", "aether-infra", "authorizationRole", "ADMIN"));
-        }
-        if (active.contains(BOOTSTRAP_KEY)) {
-            post("/cluster/keys/revoke/" + BOOTSTRAP_KEY,
-                    Map.of("immediate", true, "gracePeriodMs", 0, "operatorHint", "aether-infra"));
         }
     }
 

@@ -3,7 +3,7 @@ package aetherinfra.supervisor;
 import module java.base;
 import protocol.Protocol;
 
-/** What only the leader's supervisor does: it carries out the plan, resizes the cluster, and revokes the bootstrap key. */
+/** What only the leader's supervisor does: it carries out the plan, and resizes the cluster. */
 final class Leader {
     private final Aether aether;
     private final Store store;
@@ -27,7 +27,6 @@ final class Leader {
 
     /** Returns whether nothing is left to do. */
     boolean lead(Snapshot now, SharedKeys keys, Plan plan, Aether.Seats seats) throws IOException {
-        aether.revokeBootstrapKey();
         boolean hasConverged = converge(keys, plan);
         int chosen = Resizing.chooseSeats(now);
         if (chosen != seats.count() && now.own().seats() == seats.count()) {

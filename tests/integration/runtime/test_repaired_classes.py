@@ -1,4 +1,4 @@
-"""The repairs of the consensus, each beside a control without it.
+"""The repairs of the consensus and of the keys' permissions, each beside a control without it.
 
 The real tests run Aether's own engine on a scripted network. The others need only a JDK.
 """
@@ -66,8 +66,10 @@ def agent(tmp_path_factory, declarations):
 def fake_engine(tmp_path_factory, declarations):
     """The classes of an Aether that has only what the repairs use."""
     classes = tmp_path_factory.mktemp("fake")
-    others = [path for path in declarations.rglob("*.java") if path.name != "RabiaEngine.java"]
-    compile_sources([HERE / "fake_engine/RabiaEngine.java", *others], classes)
+    sources = {
+        path.name: path for each in (declarations, HERE / "fake_engine") for path in each.rglob("*.java")
+    }
+    compile_sources(sources.values(), classes)
     return classes
 
 
@@ -88,6 +90,15 @@ def test_ids_follow_the_submissions_and_a_snapshot_blocks_older_announcements(ag
     assert len(submitted) == 5
     assert submitted == sorted(set(submitted))
     assert read_ids(output, "accepted") == submitted[2:]
+
+
+def test_a_key_below_admin_reads_only_listed_routes(agent, fake_engine):
+    readable = ["health", "metrics/prometheus", "nodes/status/node-1-r1"]
+    closed = ["slices/config/a:b:1", "config/overrides", "events", "metrics/../config", "a-later-route"]
+    paths = [*(f"/api/v1/{each}" for each in (*readable, *closed)), "/repository/a/b/1/b-1.jar"]
+    output = run_java(agent, fake_engine, "org.pragmatica.aether.api.ManagementServerImpl", *paths).stdout
+    assert read_ids(output, "VIEWER") == paths[: len(readable)]
+    assert read_ids(output, "ADMIN") == paths[len(readable) :]
 
 
 def test_an_omitted_repair_leaves_its_bug(agent, fake_engine):
