@@ -325,7 +325,13 @@ class RejoiningCluster(local_cluster.Cluster):
             self.send_equal_writes(others)
             alert = "aether_infra_writes_failing 1"
             self.wait_for("the stall is reported", lambda: any(alert in each.metrics() for each in others))
+            for (
+                each
+            ) in others:  # A third voter can end the stall by chance, so only its supervisor may connect.
+                each.block([node.number], "udp")
         self.wait_for("a node has restarted", lambda: ids != set(map(read_id, others)))
+        for each in others:
+            each.block([])
         assert any(b"restarting the node: writes are failing" in each.log.read_bytes() for each in others)
         self.recover("a stall")
 

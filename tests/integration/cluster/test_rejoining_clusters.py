@@ -44,7 +44,7 @@ def write(tmp_path):
         directory = tmp_path / name
         directory.mkdir()
         init = ["init", "--cloud=aws", "--name=shop", "--region=eu-west-1", f"--image={IMAGE}", "--yes"]
-        for arguments in ([*init, *options, *[f"--set=node.java_opts={java}"] * bool(java)], ["synth"]):
+        for arguments in ([*init, *options, *[f"--set=cloud.java_opts={java}"] * bool(java)], ["synth"]):
             command = [sys.executable, "-m", "aether_infra.cli", *arguments]
             subprocess.run(command, cwd=directory, check=True, timeout=300)
         return (directory / "cdktf.out/stacks/aws/cdk.tf.json").copy(tmp_path / f"{name}.json")
@@ -76,7 +76,7 @@ def test_rolling_updates_fail_no_request(scenario):
 def test_a_cluster_grows_to_five_nodes_and_shrinks_again(scenario, write):
     three, five = write("three"), write("five", "--nodes=5")
     retiring = write("retiring", "--nodes=5", "--retiring_nodes=2")
-    steps = [f"roll={five}", "restart_without_last", f"roll={retiring}", f"roll={three}", "delete=2"]
+    steps = [f"roll={five}", "restart_without_last", "roll", f"roll={retiring}", f"roll={three}", "delete=2"]
     scenario(*steps, "status", stack=three)
 
 
@@ -97,3 +97,17 @@ def test_without_the_repairs_the_nodes_end_a_stall_by_themselves(scenario, write
 def test_the_staging_size_forms_ten_times_under_its_quota(subtests, releases, write):
     steps = ["limit=0.5", "start", releases["ping"], *["restart"] * 9]
     run_steps(subtests, "rejoining_cluster.py", write("staging", "--staging", java=""), *steps, jar=NODE_JAR)
+
+
+@pytest.mark.parametrize(
+    ("step", "omitted"),
+    [("keep_secrets", ""), ("leak_secrets", "omit=readers,bootstrap-key")],
+    ids=["repaired", "control"],
+)
+def test_no_key_below_admin_reads_a_secret(step, omitted, subtests, releases, write):
+    settings = [
+        "--set=cloud.environment.PLANTED=planted-password",
+        "--set=shop.url=https://shop:${env:PLANTED}@shop",
+    ]
+    stack = write("planted", *settings, java=f"{SHARED_HOST} -Daether-infra.repairs={omitted}")
+    run_steps(subtests, "secretive_cluster.py", stack, "start", releases["ping"], step, jar=NODE_JAR)
