@@ -1,6 +1,7 @@
 """A cluster of 0.14.0 upgrades. The nodes are fakes, unless `AETHER_NODE_JAR` names a real one.
 
 The platform updates the core nodes first, so the old workers run beside the new supervisor for a while.
+Only 0.14.0 had such workers, and it is no longer the previous release, so those scenarios are weekly.
 """
 
 from functools import partial
@@ -35,6 +36,7 @@ def test_a_damaged_or_denied_bundle_stops_the_upgrade_at_the_first_node(scenario
     scenario(Step.LOAD, Stress("upgrade_with_faults", str(new)), Step.COUNT)
 
 
+@pytest.mark.weekly
 def test_forwarding_workers_become_standalone_without_a_failed_write_or_request(scenario, new):
     scenario(
         *WORKERS,
@@ -56,5 +58,6 @@ def test_an_upgrade_ends_a_temporary_copy_and_keeps_the_rollback_target(scenario
     scenario(Step.LOAD, copy, Roll(to=new), Stress("roll_back_after_upgrade"), Step.COUNT)
 
 
+@pytest.mark.weekly
 def test_a_quorum_that_is_lost_before_the_workers_are_replaced_returns_with_its_state(scenario, new):
     scenario(*WORKERS, Roll(to=new), Outage(seconds=60))
