@@ -26,6 +26,7 @@ from aether_infra.review.losses import review_plan
 from aether_infra.review.predict import predict_plans
 
 WITHOUT = f'cloud.image = "{DEFAULT_IMAGE}"\ncluster.name = "my-shop"\ncloud.aws.plain_http = false\n'
+TOPIC = "arn:aws:sns:us-west-2:111122223333:oncall"
 CONFIG = f"{WITHOUT}[cloud.aws.database]\n"
 OWN_IMAGE = f'cluster.version = "1.0.0-alpha"\n{CONFIG}'.replace("pragmaticalabs", "acme")
 JDBC_URL = "jdbc:postgresql://${env:DB_HOST}:5432/${env:DB_NAME}?sslmode=verify-full"
@@ -55,7 +56,9 @@ def test_the_empty_table_connects_the_nodes_to_a_protected_database(synthesize: 
     stack = synthesize(CONFIG)
     [(name, instance)] = stack.resources("db_instance").items()
     assert all(instance[each] for each in ("storage_encrypted", "multi_az", "deletion_protection"))
-    assert (instance["identifier"], instance["db_name"]) == ("my-shop", "my_shop")
+    assert (instance["identifier"], instance["db_name"]) == ("my-shop", "aether"), (
+        "RDS reserves some names of clusters"
+    )
     assert (instance["backup_retention_period"], instance["skip_final_snapshot"]) == (7, False)
     assert f"aws_db_instance.{name}" in stack.document["resource"]["terraform_data"]["protected"]["for_each"]
     for task in stack.resources("ecs_task_definition").values():
@@ -63,6 +66,8 @@ def test_the_empty_table_connects_the_nodes_to_a_protected_database(synthesize: 
         [node] = json.loads(text[text.index("[") : text.rindex("]") + 1])
         variables = {each["name"]: each["value"] for each in node["environment"]}
         assert variables["DB_HOST"] == f"${{aws_db_instance.{name}.address}}"
+        assert variables["DB_NAME"] == f"${{aws_db_instance.{name}.db_name}}"
+        assert f"{name}.password_wo_version" in variables["DB_PASSWORD_VERSION"]
         assert "DB_PASSWORD" in [each["name"] for each in node["secrets"]]
         table = tomllib.loads(variables["NODE_SETTINGS"])["database"]
         assert table["async_url"].endswith("?sslmode=verify-full")
@@ -70,6 +75,24 @@ def test_the_empty_table_connects_the_nodes_to_a_protected_database(synthesize: 
     rules = stack.resources("vpc_security_group_ingress_rule").values()
     [rule] = [each for each in rules if [each["security_group_id"]] == instance["vpc_security_group_ids"]]
     assert (rule["from_port"], "nodes" in rule["referenced_security_group_id"]) == (5432, True)
+
+
+def test_the_database_has_alarms_through_the_topic_of_the_cluster(synthesize: Callable[[str], Any]) -> None:
+    alarms = (
+        synthesize(f'cloud.aws.alarm_topic_arn = "{TOPIC}"\n{CONFIG}')
+        .resources("cloudwatch_metric_alarm")
+        .values()
+    )
+    found = {each["metric_name"]: each for each in alarms if each.get("namespace") == "AWS/RDS"}
+    assert {name: each["comparison_operator"][0] for name, each in found.items()} == {
+        "FreeStorageSpace": "L",
+        "DatabaseConnections": "G",
+        "CPUUtilization": "G",
+        "FreeableMemory": "L",
+    }
+    assert found["DatabaseConnections"]["threshold"] == 320
+    assert all(each["alarm_actions"] == [TOPIC] for each in found.values())
+    assert all(each["dimensions"]["DBInstanceIdentifier"].endswith(".identifier}") for each in found.values())
 
 
 def test_the_password_comes_from_the_secret_and_only_during_an_apply(
@@ -162,7 +185,10 @@ def test_the_size_of_the_instance_limits_the_pools() -> None:
     workers = f'cloud.worker_mode = "standalone"\n{CONFIG}'
     assert load_config_text(workers).warnings == ()
     [warning] = load_config_text(f'{workers}instance_class = "db.t4g.micro"').warnings
-    assert "100 connections, but the database accepts about 80" in warning.message
+    assert (
+        "7 more during an update, which makes 170 connections, but the database accepts about 80"
+        in warning.message
+    )
 
 
 def test_the_shown_defaults_do_not_add_a_database() -> None:

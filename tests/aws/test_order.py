@@ -114,7 +114,7 @@ def test_nodes_keep_their_previous_permissions_until_all_are_updated(config: Any
     rollout = {
         each
         for each in of_type(graph, "lambda_invocation", "ecs_service", "autoscaling_group")
-        if "manager" not in each and "validation-function" not in each
+        if not any(other in each for other in ("manager", "validation-function", "database_restore"))
     }
     assert len(early) == 2
     for policy in early:

@@ -261,7 +261,10 @@ def test_logs_and_data_are_not_open_to_anonymous_clients(synthesize: Any) -> Non
 def test_only_the_rollout_gate_and_certificates_have_lambda_functions(config: Path, synthesize: Any) -> None:
     """Each function can fail an apply. Cloud Map's default negative TTL needs no function to shorten it."""
     stack = synthesize(config)
-    handlers = sorted(each["handler"] for each in stack.resources("lambda_function").values())
+    functions = stack.resources("lambda_function").values()
+    after_restore = [each["handler"] for each in functions if "count" in each]
+    assert after_restore == (["database_retirement.handler"] if stack.resources("db_instance") else [])
+    handlers = sorted(each["handler"] for each in functions if "count" not in each)
     assert handlers[0].endswith("_gate.handler")
     assert handlers[1:] == (["validation_record.handler"] if stack.resources("acm_certificate") else [])
 

@@ -183,12 +183,12 @@ def test_init_writes_the_staging_example(cloud: list[str], capsys: pytest.Captur
 @pytest.mark.parametrize(
     ("options", "expected"),
     [
-        ("", {}),
+        ("", {"version": 17}),
         ("--compute ec2 --set cloud.aws.database.version=18", {"version": 18}),
-        ("--staging", {"instance_class": "db.t4g.micro", "standby": False}),
+        ("--staging", {"version": 17, "instance_class": "db.t4g.micro", "standby": False, "backup_days": 1}),
         (
             "--staging --set cloud.aws.database.standby=true",
-            {"instance_class": "db.t4g.micro", "standby": True},
+            {"version": 17, "instance_class": "db.t4g.micro", "standby": True, "backup_days": 1},
         ),
     ],
 )

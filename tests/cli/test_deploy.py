@@ -20,7 +20,7 @@ from aether_infra.cli.deploy import print_outcome
 from aether_infra.cli.main import run
 from aether_infra.cli.options import load_preflight
 from aether_infra.clouds import load_config
-from aether_infra.cluster.markers import OUTDATED_NODES, WHOLE_RESTART
+from aether_infra.cluster.markers import IRREVERSIBLE, OUTDATED_NODES, WHOLE_RESTART
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.errors import CommandError
 from aether_infra.operations.restart_lock import LockRecord
@@ -591,15 +591,16 @@ def test_init_runs_again_only_if_something_that_it_reads_has_changed(
         assert len(project.calls("terraform init")) - before == is_needed
 
 
-def test_a_plan_that_restarts_the_whole_cluster_is_left_to_the_review(
-    project: Deployment, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize("message", [WHOLE_RESTART, IRREVERSIBLE])
+def test_a_plan_that_needs_the_override_is_left_to_the_review(
+    message: str, project: Deployment, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     seed_states()
     stack = TerraformStack(INFRASTRUCTURE, project.bin)
-    errors = [f"Error: Resource postcondition failed\n{WHOLE_RESTART}."]
+    errors = [f"Error: Resource postcondition failed\n{message}."]
     monkeypatch.setattr(TerraformStack, "_save_plan", lambda *_: SavedPlan(succeeded=False, notices=errors))
     assert not stack.plan().errored
-    assert WHOLE_RESTART not in capsys.readouterr().err
+    assert message not in capsys.readouterr().err
     errors.append("Error: another one")
     with pytest.raises(CommandError, match="planning digitalocean failed"):
         stack.plan()

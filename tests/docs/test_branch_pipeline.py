@@ -70,7 +70,9 @@ def test_a_branch_has_the_size_of_the_staging_example_and_no_warning() -> None:
     for name in ("architecture", "container_insights", "cpu", "max_nodes", "memory_mib"):
         assert getattr(config.section("aws"), name) == getattr(staging.section("aws"), name)
     assert config.node == staging.node
-    assert {path: config.raw_value(path) for path in STAGING_DATABASE} == STAGING_DATABASE
+    assert config.raw_value("cloud.aws.database") | {"backup_days": 1} == STAGING_DATABASE, (
+        "it has no backups"
+    )
     assert [each for each in config.warnings if "placeholder" not in each.message] == []
 
 

@@ -31,6 +31,7 @@ SUBJECTS = {
     "cloud.environment": "environment .+",
     "cloud.secrets": "secret .+",
     "cloud.tags": "tag .+",
+    "grants": r"cloud\.aws\.grants\[\d+]\..+",
 }
 """How the review names the keys that it does not name by their paths."""
 
@@ -59,6 +60,9 @@ def is_named(edit: Edit, cost: Cost) -> bool:
     """Whether the review names the key that has changed."""
     if edit.key == "cloud.state":
         return any(each.kind == "state" for each in cost.findings)
+    if edit.key == "database.restore_from":  # Its removal changes nothing.
+        source = edit.new[edit.key]
+        return any(f"restored from {source}" in each.message for each in cost.findings) == bool(source)
     prefix = rf"(?:setting |cloud\.{edit.example.cloud}\.)?"
     patterns = [SUBJECTS.get(key, rf"{prefix}{re.escape(key)}(?:\..+)?") for key in list_changed_keys(edit)]
     subjects = (each.subject for plan in cost.plans for each in find_edits(plan).shared)
@@ -124,7 +128,10 @@ def test_only_a_change_of_release_restarts_the_whole_cluster(name: str) -> None:
     }
     assert all("_release-since_" in each for each in addresses), addresses
     assert [each.kind for each in upgrade.findings if each.is_destructive] == ["quorum"]
-    assert {each.kind for each in compare(rc4, alpha).findings if each.is_destructive} == {"quorum", "refused"}
+    assert {each.kind for each in compare(rc4, alpha).findings if each.is_destructive} == {
+        "quorum",
+        "refused",
+    }
     unprotected = example.render(RC4 | {"cloud.image": DEFAULT_IMAGE, "cloud.protect": False})
     assert not compare(rc4, unprotected).refused
     update = compare(rc4, example.render(RC4 | {"cloud.java_opts": "-Dstage=other"}))

@@ -12,6 +12,7 @@ from typing import Any
 from attrs import define, field
 from edits import Edit
 
+from aether_infra.cluster.markers import IRREVERSIBLE
 from aether_infra.review.changes import Review, review_change
 from aether_infra.review.finding import Finding
 from aether_infra.review.plan import Plan, ResourceChange, find_attribute
@@ -211,6 +212,10 @@ def compare(old: Mapping[str, Any], new: Mapping[str, Any], key: str = "") -> Co
         if not cost.refused and name in new:  # Terraform does not run for a removed stack.
             cost.changed += changes
         cost.needs_override |= _fails_release_guard(changes)
+        guarded = [each.address for each in changes if _fails_database_guard(each, new.get(name, {}))]
+        cost.needs_override |= bool(guarded)
+        cost.lost += guarded
+        cost.changed = [each for each in cost.changed if each.address not in guarded]
         cost.changes_release |= any("_release-since_" in each.address for each in changes)
         if not (cost.refused or cost.needs_override):
             cost.accepted += review.findings
@@ -223,6 +228,18 @@ def _fails_release_guard(changes: list[ResourceChange]) -> bool:
     """Whether the guard is new, although the cluster is not being protected for the first time."""
     created = " ".join(each.address for each in changes if each.creates)
     return "_release-since_" in created and "_protected-since_" not in created
+
+
+def _fails_database_guard(change: ResourceChange, stack: Mapping[str, Any]) -> bool:
+    """Whether a database is restored or gets another version. `test_database_changes.py` runs both conditions."""
+    if change.type != "aws_db_instance" or not (change.change.before and change.change.after):
+        return False
+    if change.deletes:
+        [created] = (
+            each for name, each in stack["resource"]["terraform_data"].items() if "_created_" in name
+        )
+        return IRREVERSIBLE in str(created)
+    return "engine_version" in change.differences
 
 
 def _is_lost(change: ResourceChange, changes: list[ResourceChange]) -> bool:

@@ -42,6 +42,9 @@ RC4 = {
 VALUES: Mapping[str, list[Any]] = {
     "cluster.name": ["other"],
     "cluster.version": ["1.0.0-rc4"],
+    "database.backup_days": [1],
+    "database.restore_from": ["monday", "2027-01-09T09:30:00Z"],
+    "database.version": [17, 18],
     "cloud.retiring_nodes": [2],
     "cloud.max_concurrent_requests": [16, 64],
     "cloud.public_routes": [["GET /items/{id}"], ["/items/*"]],

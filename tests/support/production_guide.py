@@ -40,7 +40,13 @@ def write_guide_stack(path: Path, **settings: Any) -> Path:
     roots = (read_root_certificates()[REGION], create_certificate(path.parent, "provider").read_text("utf-8"))
     # The certificate is a TOML string, in the JSON of the containers, in the JSON of the stack.
     escaped = [json.dumps(json.dumps(json.dumps(each)[1:-1])[1:-1])[1:-1] for each in roots]
-    for old, new in (escaped, (f"${{aws_db_instance.{database.instance.friendly_unique_id}.address}}", HOST)):
+    instance = f"aws_db_instance.{database.instance.friendly_unique_id}"
+    attributes = {
+        f"${{{instance}.address}}": HOST,
+        f"${{{instance}.db_name}}": "shop",
+        f"${{tostring({instance}.password_wo_version)}}": "1",
+    }
+    for old, new in (escaped, *attributes.items()):
         assert old in text
         text = text.replace(old, new)
     path.write_text(text, "utf-8")

@@ -50,9 +50,9 @@ def write_released_stack(path: Path, arguments: dict[str, Any] | None = None, **
     return path
 
 
-def synthesize_with_release(directory: Path) -> Path:
+def synthesize_with_release(directory: Path, release: str = RELEASE) -> Path:
     """Synthesize a directory's `aether.toml` with the release's code, and return the directory of the stack `aws`."""
-    extract_release(RELEASE, directory, "constructs")
+    extract_release(release, directory, "constructs")
     environment = os.environ | {"PYTHONPATH": str(directory / "constructs")}
     command = [sys.executable, "-m", "aether_infra.cli", "synth"]
     subprocess.run(command, cwd=directory, env=environment, check=True, timeout=600)

@@ -3,7 +3,7 @@
 from typing import Final
 
 from aether_infra.aws.regions import PARTITION_PATTERN, REGION_PATTERN, ZONE_ID_PATTERN
-from aether_infra.config.checks import Check, string
+from aether_infra.config.checks import Check, list_of, string, table_with
 
 INSTANCE_TYPE: Final = string(
     r"[a-z][a-z0-9]*(?:-[a-z0-9]+)*\.(?:nano|micro|small|medium|large|\d*xlarge|metal(?:-\d+xl)?)",
@@ -43,3 +43,9 @@ BUNDLE_BUCKET: Final = string(
     r"[a-z0-9][a-z0-9-]{1,61}[a-z0-9]", "a bucket name without dots", "my-artifacts"
 )
 """The certificate of S3 does not cover the host name of a bucket with dots."""
+GRANT: Final = table_with(
+    actions=list_of(string(r"[a-z0-9-]+:[A-Za-z0-9*?]+", "an IAM action", "s3:GetObject"), 1),
+    resources=list_of(
+        string(r"\*|arn:[a-z*-]+:[a-z0-9-]+:[a-z0-9*-]*:[\w*-]*:.+", "an ARN", "arn:aws:s3:::my-bucket/*"), 1
+    ),
+)

@@ -7,6 +7,7 @@ from itertools import product
 from typing import Any, Final
 
 from aether_infra.aws.config import AwsConfig
+from aether_infra.aws.database_settings import is_point_in_time, name_stem
 from aether_infra.aws.names import bucket_stem
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.stack_state import state_settings
@@ -69,16 +70,25 @@ def _find_values(config: AetherConfig) -> dict[str, list[str]]:
         "<BUCKET_PREFIX>": bucket_stem(cluster),
         "<BUNDLE_BUCKET>": aws.bundle_bucket,
         "<CLUSTER>": cluster,
-        "<DATABASE>": aws.database_name if aws.has_database else None,
+        "<DATABASE>": name_stem(aws.database_name) if aws.has_database else None,
         "<HOSTED_ZONE_ROLE_ARN>": aws.hosted_zone_role_arn,
         "<LOAD_BALANCER>": aws.listener_arn.split("/")[2] if aws.listener_arn else None,
         "<REPOSITORY_ARN>": aws.ecr_repository_arn or f"arn:*:ecr:*:*:repository/{aws.ecr_repository}",
         "<ROLE_PATH>": aws.role_path or "/",
+        "<SNAPSHOT_ARN>": _find_snapshot(aws),
         "<STATE_BUCKET>": state.get("bucket"),
         "<STATE_KEY>": state.get("key"),
     }
     values = {name: [value] if value else [] for name, value in single.items()}
     return values | {"<HOSTED_ZONE_ID>": _list_zones(aws)}
+
+
+def _find_snapshot(aws: AwsConfig) -> str | None:
+    """The ARN of the snapshot to restore, which can be that of another cluster."""
+    source = aws.database.restore_from if aws.has_database else None
+    if not source or is_point_in_time(source):
+        return None
+    return source if source.startswith("arn:") else f"arn:*:rds:*:*:snapshot:{source}"
 
 
 def _list_zones(aws: AwsConfig) -> list[str]:

@@ -1,7 +1,7 @@
 """The keys of `[cloud.aws]`, and the values that follow from them."""
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar, Final, Literal, Self
 
 from attrs import evolve, frozen
@@ -16,6 +16,7 @@ from aether_infra.aws.database_settings import (
 )
 from aether_infra.aws.formats import (
     BUNDLE_BUCKET,
+    GRANT,
     GROUP_ID,
     IAM_PATH,
     INSTANCE_TYPE,
@@ -249,7 +250,7 @@ class AwsTable(CloudSection):
     """KMS key for the volumes, the database, the registry, the generated secrets and the log groups. The load
     balancer's access logs in S3 do not use this key. Default: AWS managed keys."""
     alarms: bool = key(default=True)
-    """Whether to create CloudWatch alarms for lost core nodes and failed requests."""
+    """Whether to create CloudWatch alarms for lost core nodes, failed requests and the database."""
     alarm_topic_arn: str | None = key(None, arn("sns", r"[\w-]{1,256}", "alarms"), needs="alarms")
     """SNS topic that CloudWatch alarms notify. Default: no notifications."""
     waf_acl_arn: str | None = key(
@@ -258,6 +259,9 @@ class AwsTable(CloudSection):
         configures=LOAD_BALANCER,
     )
     """Regional WAF web ACL for the load balancer. Default: none."""
+    grants: tuple[Mapping[str, Sequence[str]], ...] = key((), list_of(GRANT))
+    """Permissions of the applications in AWS. Each table `[[cloud.aws.grants]]` allows its IAM `actions` on the ARNs
+    in its `resources`. Default: none."""
     permissions_boundary_arn: str | None = key(
         None, arn("iam", r"policy/[\w+=,.@/-]+", "policy/NAME", region="")
     )

@@ -53,7 +53,8 @@ DEMO_BUILD: Final = "demo/target/"
 STAGING_EXAMPLE: Final = ROOT / "apps/examples/aws-staging.toml"
 AWS_COMPUTE: Final = "cloud.aws.compute"
 AWS_DATABASE: Final = "cloud.aws.database"
-STAGING_DATABASE: Final = {f"{AWS_DATABASE}.instance_class": "db.t4g.micro", f"{AWS_DATABASE}.standby": False}
+STAGING_DATABASE: Final = {"instance_class": "db.t4g.micro", "standby": False, "backup_days": 1}
+"""The settings that AWS's Free plan allows."""
 FARGATE_COSTS: Final = (
     "Without further settings, a cluster on Fargate costs about 370 USD a month, or 120 with --staging: "
     "see `aether-infra docs clouds/aws`"
@@ -123,7 +124,7 @@ def command(
     if staging:
         given[AWS_COMPUTE] = preset[AWS_COMPUTE]
     if database:
-        preset |= STAGING_DATABASE if staging else {AWS_DATABASE: {}}
+        preset |= describe_database(staging=staging)
     given = preset | given | ask_questions(class_, preflight, given, preset, ask=ask)
     given.setdefault("cloud.image", DEFAULT_IMAGE)  # so that a later default does not upgrade Aether
     given = name_registry(cloud, given) | given
@@ -138,6 +139,14 @@ def command(
         )
     write_files(output, config, demo_files)
     print_next_steps(output, config, cloud)
+
+
+def describe_database(*, staging: bool) -> dict[str, Any]:
+    """The keys of a new database. With its version in the file, an upgrade is a change that somebody reviews."""
+    from aether_infra.aws.database_settings import DEFAULT_VERSION  # noqa: PLC0415 - only AWS needs it
+
+    keys = {"version": DEFAULT_VERSION, **(STAGING_DATABASE if staging else {})}
+    return {f"{AWS_DATABASE}.{name}": value for name, value in keys.items()}
 
 
 def choose_cloud(cloud: str | None, *, staging: bool, database: bool, ask: bool) -> str:

@@ -3,12 +3,12 @@
 import json
 import re
 import unicodedata
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from ipaddress import IPv4Network
 from typing import Any, Final
 
-from attrs import frozen
+from attrs import field, frozen
 
 from aether_infra.config.problems import join_path, join_words, show, suggest
 from aether_infra.errors import Problem
@@ -35,6 +35,8 @@ class Check:
     """Returns a hint with a valid value that is close to an invalid one, or an empty string."""
     item: Check | None = None
     """The constraint on each item of a list, or on each value of a table."""
+    fields: Mapping[str, Check] = field(factory=dict, hash=False)
+    """The constraint on each key of a table that must have exactly these keys."""
     choices: tuple[str | int, ...] = ()
     """All valid values of an enumeration."""
     known: tuple[str, ...] = ()
@@ -48,6 +50,8 @@ class Check:
             got = "" if self.secret else f", got {show(value)}"
             hint = self.suggest(value) or self._suggest_spelling(value)
             yield Problem(path, f"must be {self.description}{got}", hint)
+        elif self.fields:
+            yield from self._find_field_problems(value, path)
         elif self.item and isinstance(value, dict):
             for name, item in value.items():
                 yield from self.item.problems(item, join_path(path, name))
@@ -56,6 +60,16 @@ class Check:
                 yield from self.item.problems(item, join_path(path, index))
                 if self.json_schema.get("uniqueItems") and item in value[:index]:
                     yield Problem(join_path(path, index), f"is a duplicate: {show(item)}")
+
+    def _find_field_problems(self, table: Mapping[str, Any], path: str) -> Iterator[Problem]:
+        for name in (each for each in table if each not in self.fields):
+            hint = suggest(name, list(self.fields)) or f"the keys are {join_words(self.fields, 'and')}"
+            yield Problem(join_path(path, name), "unknown key", hint)
+        for name, check in self.fields.items():
+            if name in table:
+                yield from check.problems(table[name], join_path(path, name))
+            else:
+                yield Problem(join_path(path, name), "is required", f"it must be {check.description}")
 
     def convert(self, text: str) -> Any:
         """Convert the value of an environment variable to the key's type. A list is JSON or comma-separated."""
@@ -233,6 +247,22 @@ def table_of(item: Check) -> Check:
         json_schema={"type": "object", "additionalProperties": item.json_schema},
         item=item,
         secret=item.secret,
+    )
+
+
+def table_with(**fields: Check) -> Check:
+    """A table that has exactly these keys, as an item of a list."""
+    return Check(
+        description=f"a table with {join_words(fields, 'and')}",
+        accepts=lambda value: isinstance(value, dict),
+        json_schema={
+            "type": "object",
+            "properties": {name: each.json_schema for name, each in fields.items()},
+            "required": list(fields),
+            "additionalProperties": False,
+        },
+        example={name: each.example for name, each in fields.items()},
+        fields=fields,
     )
 
 

@@ -41,7 +41,9 @@ def find_database_warnings(facts: ClusterFacts) -> Iterator[Problem]:
             continue
         if cluster.has_workers:
             known = facts.database_connections if source.path == "database" else None
-            yield from _check_connections(source, cluster.max_nodes, known)
+            # ECS starts all new workers before it stops the old ones.
+            surge = cluster.max_nodes - cluster.core_nodes if facts.compute == "fargate" else 0
+            yield from _check_connections(source, cluster.max_nodes, surge, known)
         if "async_url" in source.table:
             ignored = IGNORED_BY_ASYNC if cluster.has_repairs else IGNORED_WITHOUT_REPAIRS
             yield from _find_ignored(source, (), ignored, "the driver of async_url")
@@ -56,12 +58,16 @@ def _check_hosts(source: Datasource) -> Iterator[Problem]:
             yield Problem(f"{source.path}.{name}", "points to localhost, which is the node itself", hint)
 
 
-def _check_connections(source: Datasource, max_nodes: int, limit: int | None) -> Iterator[Problem]:
+def _check_connections(
+    source: Datasource, max_nodes: int, surge: int, limit: int | None
+) -> Iterator[Problem]:
+    """`surge` is the number of additional workers during an update."""
     pool = source.table.get("pool_config")
     size = pool.get("max_connections", DEFAULT_POOL_SIZE) if isinstance(pool, Mapping) else DEFAULT_POOL_SIZE
-    if isinstance(size, int) and size * max_nodes > (limit or POSTGRES_CONNECTIONS):
+    if isinstance(size, int) and (peak := size * (max_nodes + surge)) > (limit or POSTGRES_CONNECTIONS):
+        during_update = f", and {surge} more during an update" if surge else ""
         message = (
-            f"is {size} on each of up to {max_nodes} nodes, which makes {size * max_nodes} connections, "
+            f"is {size} on each of up to {max_nodes} nodes{during_update}, which makes {peak} connections, "
         )
         if limit:
             message += f"but the database accepts about {limit}"

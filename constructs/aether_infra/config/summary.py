@@ -62,8 +62,8 @@ NODE_KEYS: Final = re.compile(
     r"cloud\.(?:image|java_opts|environment|public_routes|cors_origins|(?:\w+\.)?secrets)"
 )
 """The keys that have subjects of their own."""
-UNRECORDED_KEYS: Final = re.compile(r"cloud\.(?:provider|state\..*)")
-"""The keys that select a stack or its state, and say nothing about what is in it."""
+UNRECORDED_KEYS: Final = re.compile(r"cloud\.(?:provider|state\..*|aws\.database\.restore_from)")
+"""The keys that select a stack or its state, or request one action, and say nothing about what is in the stack."""
 
 
 @frozen
@@ -218,7 +218,12 @@ def summarize_keys(config: AetherConfig, section: CloudSection, *, runs_nodes: b
         if table.is_optional and config.has_key(place):
             facts[place] = Fact("enabled", is_shown=True)
         for key, value in _list_keys(config, place, table):
-            facts |= _summarize_key(key, value, config.raw_value(key, resolved=False))
+            written = config.raw_value(key, resolved=False)
+            if isinstance(written, list) and written and isinstance(written[0], dict):
+                for index, (item, as_written) in enumerate(zip(value, written, strict=True)):
+                    facts |= _summarize_key(join_path(key, index), item, as_written)
+            else:
+                facts |= _summarize_key(key, value, written)
     return facts
 
 

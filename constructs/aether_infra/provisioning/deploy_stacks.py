@@ -27,6 +27,7 @@ from aether_infra.provisioning.terraform_runner import TerraformStack
 from aether_infra.provisioning.validation_records import keep_validation_records
 from aether_infra.remote.executables import AccessError
 from aether_infra.review.changes import Review
+from aether_infra.review.database_changes import was_restored
 from aether_infra.review.dns_changes import list_deleted_validation_records
 from aether_infra.review.losses import review_plan
 from aether_infra.review.plan import PROTECTED, Plan, list_changes
@@ -263,9 +264,12 @@ def _keep_interrupted_databases(stack: VerifiedStack, plan: Plan) -> bool:
     """Keep each database whose creation was interrupted. Returns whether there was one.
 
     The cloud finishes such a database by itself. Terraform would replace it, which its deletion protection rejects.
+    A restore must start again instead, because the provider sets its password last.
     """
     tainted = (each for each in plan.resource_changes if each.action_reason == "replace_because_tainted")
-    addresses = [each.address for each in tainted if has_role(each.type, "database")]
+    addresses = [
+        each.address for each in tainted if has_role(each.type, "database") and not was_restored(each)
+    ]
     for address in addresses:
         report(f"note: keeping {address}, whose creation was interrupted")
         stack.untaint(address)

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from attrs import define, evolve, field, frozen
 
-from aether_infra.cluster.markers import OUTDATED_NODES, WHOLE_RESTART
+from aether_infra.cluster.markers import IRREVERSIBLE, OUTDATED_NODES, WHOLE_RESTART
 from aether_infra.errors import CommandError
 from aether_infra.messages.progress import report
 from aether_infra.output.directory import (
@@ -82,10 +82,10 @@ class SavedPlan:
         return found
 
 
-def has_only_error(notices: Sequence[str], text: str) -> bool:
-    """Check whether Terraform has reported errors, and each of them contains a text."""
+def has_only_error(notices: Sequence[str], *texts: str) -> bool:
+    """Check whether Terraform has reported errors, and each of them contains one of some texts."""
     errors = [each for each in notices if each.startswith("Error")]
-    return bool(errors) and all(text in each for each in errors)
+    return bool(errors) and all(any(text in each for text in texts) for each in errors)
 
 
 def query_blocks(sources: Mapping[str, Any]) -> dict[str, Any]:
@@ -218,14 +218,14 @@ class TerraformStack:
             CommandError: Terraform failed for another reason.
         """
         saved = self._save_plan(options)
-        # The review explains a restart of the whole cluster, and blocks it too.
-        is_restart = has_only_error(saved.notices, WHOLE_RESTART)
+        # The review explains these changes, and blocks them too.
+        needs_override = has_only_error(saved.notices, WHOLE_RESTART, IRREVERSIBLE)
         for notice in saved.notices:
-            if not (is_restart and WHOLE_RESTART in notice):
+            if not (needs_override and notice.startswith("Error")):
                 report(notice)
-        plan = evolve(saved.parse(), errored=False) if is_restart else saved.parse()
+        plan = evolve(saved.parse(), errored=False) if needs_override else saved.parse()
         is_protected = any(each.prevent_destroy and each.deletes for each in plan.resource_changes)
-        if not (saved.succeeded or is_restart or is_protected):
+        if not (saved.succeeded or needs_override or is_protected):
             raise self._explain_failure(f"planning {self.name} failed{self._hint_at_hcp()}", saved.notices)
         # A plan omits the dependencies that pass through locals.
         self._saved_plan = evolve(plan, dependencies=Stack(self.document).dependencies)

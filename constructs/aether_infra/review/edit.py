@@ -10,8 +10,8 @@ from aether_infra.review.plan import UNKNOWN
 
 MAX_VALUE_LENGTH: Final = 200
 REFERENCE: Final = re.compile(r"\$\{((?:(?:data\.)?[a-z0-9]+_\w+|var|module)\.[\w.\[\]-]+)}")
-EXPRESSION: Final = re.compile(r"\$\{(?!env:)| of \{|^one of \[")
-"""Matches a predicted value that only Terraform can evaluate."""
+EXPRESSION: Final = re.compile(r"\$\{(?![\w-]+:)| of \{|^one of \[")
+"""Matches a predicted value that only Terraform can evaluate, unlike `${env:NAME}` or a variable of IAM."""
 
 
 @frozen

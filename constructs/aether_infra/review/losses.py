@@ -8,6 +8,7 @@ from typing import Any, Final
 from aether_infra.cluster.markers import MANAGEMENT, MANAGER
 from aether_infra.cluster.resource_types import argument_has_role, find_role, has_role
 from aether_infra.review.capacity_changes import find_capacity_drops
+from aether_infra.review.database_changes import is_restore, review_databases
 from aether_infra.review.dns_changes import review_dns
 from aether_infra.review.downtime import find_downtime
 from aether_infra.review.exposure_changes import find_wider_lists
@@ -47,6 +48,7 @@ def review_plan(plan: Plan) -> Iterator[Finding]:
     """Yield all findings for a real or predicted plan."""
     yield from review_core_nodes(plan)
     yield from _review_resources(plan)
+    yield from review_databases(plan)
     yield from _find_kept_values(plan)
     yield from find_dropped_workers(plan)
     yield from find_wider_lists(plan)
@@ -69,7 +71,7 @@ def _review_resources(plan: Plan) -> Iterator[Finding]:
         elif _loses_load_balancer(each):
             message = f"{each.address} gives up its load balancer: you lose its address"
             yield destructive("address", message, each)
-        elif each.deletes and each.node_id not in retired and not _stores_bundles(each):
+        elif each.deletes and each.node_id not in retired and not (_stores_bundles(each) or is_restore(each)):
             deleted.setdefault((each.type, each.creates), []).append(each)
         elif each.change.actions == ("update",) and each.node_id not in retiring:
             yield from _review_update(each)
@@ -186,7 +188,7 @@ def _protected_address(address: str) -> str:
 
 
 def _review_update(change: ResourceChange) -> Iterator[Finding]:
-    """Yield the in-place updates that disable deletion protection, shrink a disk or restart a database."""
+    """Yield the in-place updates that disable deletion protection or shrink a disk."""
     is_disk = re.search("disk|volume", change.type)
     for name, (old, new) in change.differences.items():
         if (PROTECTION.fullmatch(name) and old is True) or (name in DELETION and new is True):
@@ -194,8 +196,6 @@ def _review_update(change: ResourceChange) -> Iterator[Finding]:
             yield destructive("protection", message, change)
         if is_disk and argument_has_role(name, "disk_size") and _is_smaller(old, new):
             yield destructive("refused", f"{change.address} cannot shrink from {old} to {new} GiB", change)
-        if has_role(change.type, "database") and argument_has_role(name, "database_restart"):
-            yield note("", f"{change.address} restarts for its new {name}: queries fail meanwhile", change)
 
 
 def _is_smaller(old: Any, new: Any) -> bool:

@@ -38,6 +38,7 @@ def add_protection(
     unprotected_parts: Iterable[str] = (),
     former: str | None = None,
     pinned: str | None = None,
+    identity: str | None = None,
 ) -> None:
     """Protect a resource from deletion and replacement once it has been created.
 
@@ -49,9 +50,10 @@ def add_protection(
         unprotected_parts: parts to unprotect, so that the next deployment can delete them.
         former: a previous address of the resource. The caller must add the `moved` block for the resource itself.
         pinned: a setting whose change would cause downtime. Terraform rejects a plan that sets, changes or removes it.
+        identity: a stored copy of the resource's id, to protect instead of the id. Its owner can allow a replacement.
     """
     Protection.of(resource).add(
-        _Protected(resource, protect, tuple(parts), tuple(unprotected_parts), former, pinned)
+        _Protected(resource, protect, tuple(parts), tuple(unprotected_parts), former, pinned, identity)
     )
 
 
@@ -70,6 +72,7 @@ class _Protected:
     unprotected_parts: tuple[str, ...]
     former: str | None
     pinned: str | None
+    identity: str | None
 
     @property
     def address(self) -> str:
@@ -81,7 +84,7 @@ class _Protected:
         pinned = self.pinned
         if pinned and contains_token(pinned):  # `for_each` rejects a sensitive value.
             pinned = to_token(f"nonsensitive(sensitive({to_expression(pinned)}))")
-        return f"${{{self.address}.id}}" + (f" {pinned}" if pinned else "")
+        return (self.identity or f"${{{self.address}.id}}") + (f" {pinned}" if pinned else "")
 
     @property
     def keys(self) -> list[str]:

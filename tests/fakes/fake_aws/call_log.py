@@ -21,7 +21,10 @@ NAMED = {
     "rds": {
         "DBInstanceIdentifier": "db:{}",
         "DBSubnetGroupName": "subgrp:{}",
+        "DBSnapshotIdentifier": "snapshot:{}",
         "FinalDBSnapshotIdentifier": "snapshot:{}",
+        "SourceDBInstanceIdentifier": "db:{}",
+        "TargetDBInstanceIdentifier": "db:{}",
     },
     "secretsmanager": {"Name": "secret:{}-AbCdEf"},
     "ssm": {"Name": "parameter{}"},

@@ -199,7 +199,10 @@ def assert_protected(account: Account) -> None:
     file = account.directory / "aether.toml"
     text = file.read_text("utf-8")
     table = "[cloud.aws.database]\n"
-    for changed in (text.replace(table, ""), text.replace(table, f'{table}name = "store"\n')):
+    for changed in (
+        text.replace(table, "").replace("\nversion = 17\n", "\n"),
+        text.replace(table, f'{table}name = "store"\n'),
+    ):
         file.write_text(changed, "utf-8")
         output = account.run("aether-infra deploy --allow-destructive", 3, TF_CLI_ARGS_plan="-refresh=false")
         assert "cloud.protect covers aws_db_instance.database" in output

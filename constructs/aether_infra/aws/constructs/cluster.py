@@ -6,7 +6,7 @@ from itertools import pairwise
 from typing import Any, Literal, Unpack
 
 from attrs import evolve
-from cdktf import Fn, Precondition, TerraformResource, TerraformStack, Token
+from cdktf import Fn, ITerraformDependable, Precondition, TerraformResource, TerraformStack, Token
 from constructs import Construct
 
 from aether_infra.aws.config import AwsConfig
@@ -54,6 +54,7 @@ from aether_infra.terraform.argument_checks import (
 from aether_infra.terraform.builtin import resource_address
 from aether_infra.terraform.cloud_cluster import CloudCluster, find_cidr_problems
 from aether_infra.terraform.cluster_construct import ClusterArguments, ClusterConstruct, merge_tables
+from aether_infra.terraform.optional_dependencies import depend_unless_cyclic
 from aether_infra.terraform.pinning import pin_account
 from aether_infra.terraform.signature import validated
 from aether_infra.terraform.stable_id import is_ambiguous
@@ -113,7 +114,7 @@ class AwsCluster(CloudCluster):
             and the variables `DB_HOST`, `DB_NAME` and `DB_PASSWORD`. Your keys in that table can tune the pool.
         protect: whether core nodes, data, load balancer and registry are protected against deletion.
         kms_key_arn: KMS key for the secrets, data, logs and images that the cluster creates; default: AWS managed keys.
-        alarms: whether to create alarms for lost core nodes and failed requests.
+        alarms: whether to create alarms for lost core nodes, failed requests and the database.
         alarm_topic_arn: SNS topic for the alarms; default: they are visible in CloudWatch only.
         permissions_boundary_arn: permissions boundary of the cluster's IAM roles.
         role_path: path of the cluster's IAM roles, such as `/platform/`.
@@ -455,11 +456,25 @@ class AwsCluster(CloudCluster):
     def _pin_account(self) -> None:
         pin_account(self, "AWS account", f"{account_id(self)} ({region(self)})")
 
+    def _list_rollout(self) -> list[ITerraformDependable]:
+        """The resources whose update moves the nodes to new settings."""
+        workers = (getattr(self, name, None) for name in ("worker_service", "worker_group"))
+        return [*self.access._joined, *filter(None, workers)]  # noqa: SLF001
+
+    def _use_database(self, database: Database) -> None:
+        self.allow_to(database, DATABASE_PORT)
+        connections = database._connections  # noqa: SLF001
+        self.access._database = (database.instance.identifier, connections)  # noqa: SLF001
+        self._record_details(database_connections=connections)
+        if TerraformStack.of(database) is self._stack:
+            # After a restore, the old instance serves until the nodes have moved.
+            depend_unless_cyclic(database._retirement, self._list_rollout())  # noqa: SLF001
+        configure_roles(database, permissions_boundary_arn=self.permissions_boundary_arn, path=self.role_path)
+
     def _finish(self, *parts: object, network: object = None) -> None:
         """Also add the access to the database and the alarms, and configure all IAM roles."""
         if self._database:
-            self.allow_to(self._database, DATABASE_PORT)
-            self._record_details(database_connections=self._database._connections)  # noqa: SLF001
+            self._use_database(self._database)
         if self._has_alarms:
             self.alarms = self.access.default_alarms = Alarms(
                 self,

@@ -26,6 +26,7 @@ from aether_infra.cluster.names import resource_name
 from aether_infra.cluster.tokens import TOKEN, contains_token, is_unknown
 from aether_infra.config.problems import join_words
 from aether_infra.terraform.argument_checks import find_references, find_value_problems, reject
+from aether_infra.terraform.builtin import resource_address
 from aether_infra.terraform.component import warn_in_team_stack
 from aether_infra.terraform.stable_id import stable_id
 from aether_infra.terraform.strings import to_expression, to_token
@@ -203,6 +204,7 @@ class ServiceRole(Construct):
             for policy in managed_policies
         }
         self._is_existing = bool(existing)
+        self._is_needed = True
         self._grants: list[Statement] = []
         self._written: dict[str, list[Statement]] = {}
         self._inline: dict[str, Sequence[Statement]] = {}
@@ -245,6 +247,15 @@ class ServiceRole(Construct):
             for id_, arn in self._managed_policies.items()
         ]
 
+    def _create_later(self, count: float, *, is_needed: bool) -> None:
+        """Create the role only while `count` is 1, and list its requirements only if it is needed now."""
+        self._is_needed = is_needed
+        if not self._is_existing:
+            self.role.count = count
+            address = resource_address(self.role)
+            self.arn = to_token(f"one({address}[*].arn)")
+            self.name = to_token(f"one({address}[*].name)")
+
     def _list_needs(self) -> RoleNeeds:
         return RoleNeeds(
             is_existing=self._is_existing,
@@ -266,7 +277,7 @@ class ServiceRole(Construct):
             Construct(self, name)  # A name can be used only once, as for a new role.
         else:
             document = policy_document(self, f"{name}-document", statements)
-            self.policies.append(IamRolePolicy(self, name, name=name, role=self.role.name, policy=document))
+            self.policies.append(IamRolePolicy(self, name, name=name, role=self.name, policy=document))
         self._inline[name] = statements
         self._written[name] = list(statements)
         self._check_size()

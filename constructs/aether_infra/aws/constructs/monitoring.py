@@ -14,6 +14,7 @@ from constructs import Construct
 
 from aether_infra.aws.constructs.load_balancer import LoadBalancer
 from aether_infra.aws.constructs.node_access import NodeAccess
+from aether_infra.aws.database_settings import BYTES_PER_CONNECTION
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.saturation import SATURATED_MINUTES, SATURATED_PERCENT, advise_scaling
 from aether_infra.kubernetes.shared_names import NODE_CONTAINER
@@ -45,7 +46,7 @@ class Metric:
 
 
 class Alarms(Component):
-    """Alarms for lost or saturated core nodes and failed requests.
+    """Alarms for lost or saturated core nodes, failed requests, and the cluster's `Database`.
 
     A cluster creates these by default. If you create them yourself, yours replace the cluster's.
 
@@ -101,7 +102,39 @@ class Alarms(Component):
         if access.load_balancer:
             self._add_target_alarm(access)
             self._add_error_alarms(access, access.load_balancer.load_balancer.arn_suffix)
+        if access._database:  # noqa: SLF001
+            self._add_database_alarms(*access._database)  # noqa: SLF001
         self._finish(access)
+
+    def _add_database_alarms(self, identifier: str, connections: int) -> None:
+        """Source: https://docs.aws.amazon.com/AmazonRDS/latest/UserGuide/rds-metrics.html (as of 2027-01)."""
+        low = partial(
+            self._add,
+            namespace="AWS/RDS",
+            dimensions={"DBInstanceIdentifier": identifier},
+            statistic="Average",
+            period=PERIOD_SECONDS,
+            treat_missing_data="notBreaching",
+        )
+        high = partial(low, comparison_operator="GreaterThanThreshold")
+        # RDS adds storage below 10 % of at least 20 GiB, so less than this means that it cannot keep up.
+        message = (
+            "the database has less than 1 GiB of free storage. Delete data, or wait for RDS to add storage"
+        )
+        low("database-storage", message, 2**30, 5, metric_name="FreeStorageSpace")
+        advice = "Choose a larger instance_class"
+        message = f"the database uses over 80% of about {connections} connections. {advice}, or smaller pools"
+        high("database-connections", message, connections * 80 // 100, 5, metric_name="DatabaseConnections")
+        high(
+            "database-cpu",
+            f"the database uses over 90% of its CPU. {advice}",
+            90,
+            15,
+            metric_name="CPUUtilization",
+        )
+        reserve = connections * BYTES_PER_CONNECTION // 20
+        message = f"the database has less than {reserve // 2**20} MiB of free memory. {advice}"
+        low("database-memory", message, reserve, 15, metric_name="FreeableMemory")
 
     def _add_quorum_alarm(self, core_metrics: Mapping[str, Metric], targets: Metric | None) -> None:
         quorum = self.cluster.quorum

@@ -100,7 +100,11 @@ def list_requirements(scope: Construct, names: Mapping[str, str]) -> list[Requir
 
 def _find_parts(scope: Construct) -> dict[str, ServiceRole | SecurityGroup]:
     found = scope.node.find_all()
-    return {each.node.path: each for each in found if isinstance(each, ServiceRole | SecurityGroup)}
+    return {
+        each.node.path: each
+        for each in found
+        if isinstance(each, SecurityGroup) or (isinstance(each, ServiceRole) and each._is_needed)  # noqa: SLF001
+    }
 
 
 def _list_linked_roles(scope: Construct) -> list[str]:

@@ -42,6 +42,8 @@ PARTS: Final = {
     "manager_file_system_security_group": "manager/journal/security-group",
 }
 """For each key that names an existing role or security group, the path of the construct that it configures."""
+RESTORE_ROLE: Final = "database/restore/retirement/role"
+"""The role of the function that ends a restore. With existing roles, it is `rollout_role`."""
 
 
 class _SharedArguments(AwsArguments):
@@ -76,6 +78,10 @@ class AwsStack(InfrastructureStack[AwsConfig]):
         self.database = self._add_database() if aws.has_database else None
         self.nodes = self._add_nodes()
         self._add_egress()
+        for grant in aws.grants:
+            self.nodes.grant(
+                *([escape_template(each) for each in grant[key]] for key in ("actions", "resources"))
+            )
         self._protect_listener_rule()
         self.alarms = self._add_alarms() if aws.alarms else None
         self._add_outputs(
@@ -85,8 +91,9 @@ class AwsStack(InfrastructureStack[AwsConfig]):
         )
         configure_roles(self, permissions_boundary_arn=aws.permissions_boundary_arn, path=aws.role_path)
         if any(map(aws.has_key, PARTS)):
+            keys = {path: key for key, path in PARTS.items()} | {RESTORE_ROLE: "rollout_role"}
             record_requirements(
-                self, {f"{self.node.path}/{path}": aws.path(key) for key, path in PARTS.items()}
+                self, {f"{self.node.path}/{path}": aws.path(key) for path, key in keys.items()}
             )
 
     @property
@@ -101,6 +108,8 @@ class AwsStack(InfrastructureStack[AwsConfig]):
         found: dict[str, Any] = {each.node.path: each for each in self.node.find_all()}
         used = [key for key, is_used in keys.items() if is_used]
         parts = {aws.path(key): found[f"{self.node.path}/{PARTS[key]}"] for key in used}
+        if aws.has_database and aws.database.restore_from:
+            parts[aws.path("database.restore_from")] = found[f"{self.node.path}/{RESTORE_ROLE}"]
         return describe_parts(self, parts, aws)
 
     def _add_registry(self) -> constructs.Registry | constructs.ExistingRegistry:
@@ -122,6 +131,9 @@ class AwsStack(InfrastructureStack[AwsConfig]):
             standby=aws.database.standby,
             version=aws.database.version,
             backups=aws.backups,
+            backup_days=aws.database.backup_days,
+            restore_from=aws.database.restore_from,
+            restore_role=aws.rollout_role,
             protect=self.protect,
             kms_key_arn=aws.kms_key_arn,
             security_group=aws.database_security_group,

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from aether_infra.aws.database_settings import find_conflicts, find_missing_root
+from aether_infra.aws.database_settings import DEFAULTS, find_conflicts, find_missing_root, is_point_in_time
 from aether_infra.aws.limits import MIN_ZONES
 from aether_infra.aws.table import AwsTable
 from aether_infra.config.keys import rule
@@ -32,3 +32,9 @@ def _check_backups(aws: AwsTable) -> Iterator[Problem]:
     if not aws.backups and aws.config.cloud.protect:
         hint = "remove it, or set protect = false in [cloud] if the data is disposable"
         yield aws.problem("backups", "cannot be false while the cluster is protected", hint)
+    if aws.backups or not aws.has_database:
+        return
+    if aws.database.backup_days != DEFAULTS.backup_days:
+        yield aws.problem("database.backup_days", "has no effect with backups = false", "remove one of them")
+    if aws.database.restore_from and is_point_in_time(aws.database.restore_from):
+        yield aws.problem("database.restore_from", "cannot be a time with backups = false", "name a snapshot")
