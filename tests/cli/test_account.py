@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import tomllib
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,7 @@ import pytest
 from deployed_cluster import VNET
 
 from aether_infra.cli.doctor import check_account, check_config, check_node
+from aether_infra.cli.init import STAGING_DATABASE
 from aether_infra.cli.main import run
 from aether_infra.cli.options import load_preflight
 from aether_infra.clouds import load_config, load_config_text
@@ -27,6 +29,9 @@ ANSWERS: dict[str, Any] = {
     "aws ec2 describe-route-tables": {"RouteTables": []},
     "aws ec2 describe-vpc-endpoints": {"VpcEndpoints": []},
     "aws acm list-certificates": {"CertificateSummaryList": []},
+    "aws rds describe-orderable-db-instance-options": {
+        "OrderableDBInstanceOptions": [{"EngineVersion": "17.6", "StorageType": "gp3"}]
+    },
     "aws iam list-roles": {"Roles": []},
     "aws ec2 describe-instance-types": {
         "InstanceTypes": [
@@ -86,6 +91,7 @@ CASES = {
         "warning  private DNS zones for myexample.com",
         "warning  quota of 6 Fargate vCPUs",
     ],
+    "[cloud.aws.database]\nversion = 30": ["MISSING  PostgreSQL 30 on db.t4g.medium"],
     '[cloud.aws]\ncompute = "ec2"\nkms_key_arn = "arn:aws:kms:us-west-2:123456789012:key/a"': [
         "MISSING  service-linked role of Auto Scaling",
         "MISSING  quota of 5 on-demand vCPUs",
@@ -314,6 +320,15 @@ def test_only_a_range_of_clients_needs_cloud_armor(compute: str, synthesize: Any
         "MISSING  quota of 0 SECURITY_POLICIES: .*allowed_cidrs.* or remove that key", problem
     )
     assert check(text + domain) == check(text) == []
+
+
+def test_the_free_plan_has_the_database_of_staging(bin_directory: Path) -> None:
+    answers = ANSWERS | {"aws freetier get-account-plan-state": {"accountPlanType": "FREE"}}
+    (bin_directory / "answers.json").write_text(json.dumps(answers), "utf-8")
+    [problem] = problems(load_config_text("[cloud.aws.database]"))
+    settings = "\n".join(re.findall(r"\w+ = [^, ]+", problem))
+    assert tomllib.loads(settings) == STAGING_DATABASE
+    assert problems(load_config_text(f"[cloud.aws.database]\n{settings}")) == []
 
 
 def test_the_free_plan_cannot_launch_the_default_instances(bin_directory: Path, synthesize: Any) -> None:

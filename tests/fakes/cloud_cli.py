@@ -70,6 +70,10 @@ COMMANDS = {
     },
     "aws rds create-db-subnet-group": {"--db-subnet-group-name", "--db-subnet-group-description", "--subnet-ids"},
     "aws rds describe-db-instances": {"--db-instance-identifier", "--query"},
+    "aws rds create-db-snapshot": {"--db-instance-identifier", "--db-snapshot-identifier"},
+    "aws rds describe-db-snapshots": {"--query"},
+    "aws rds describe-orderable-db-instance-options": {"--engine", "--db-instance-class", "--region", "--output"},
+    "aws rds reboot-db-instance": {"--db-instance-identifier", "--force-failover"},
     "aws rds wait db-instance-available": {"--db-instance-identifier"},
     "aws secretsmanager create-secret": {"--name", "--secret-string", "--query"},
     "aws secretsmanager get-random-password": {"--exclude-punctuation", "--query", "--output"},
@@ -304,6 +308,7 @@ FLAGS = {"--all", "--all-namespaces", "--quiet", "--enable-secret-sync", "--forc
 FLAGS |= {
     "--deletion-protection",
     "--exclude-punctuation",
+    "--force-failover",
     "--multi-az",
     "--no-publicly-accessible",
     "--storage-encrypted",
@@ -419,10 +424,13 @@ def _tunnel_ports(command: str, options: dict[str, str], words: list[str]) -> tu
     """Return the local and the remote port, if the command opens a tunnel."""
     match command:
         case "aws ssm start-session":
-            assert options["--document-name"] == "AWS-StartPortForwardingSession"
             ports = json.loads(options["--parameters"])
+            host = "".join(f"{each}:" for each in ports.pop("host", ()))
+            assert (
+                options["--document-name"] == f"AWS-StartPortForwardingSession{'ToRemoteHost' * bool(host)}"
+            )
             assert ports.keys() == {"portNumber", "localPortNumber"}
-            return ports["localPortNumber"][0], ports["portNumber"][0]
+            return ports["localPortNumber"][0], host + ports["portNumber"][0]
         case "az network bastion tunnel":
             return options["--port"], options["--resource-port"]
         case "gcloud compute start-iap-tunnel":
@@ -517,11 +525,16 @@ def respond(argv: list[str], stdin: str, environment: Mapping[str, str], stdout:
         print(output, file=stdout)
         return
     if ports := _tunnel_ports(command, options, words):
-        assert ports[1] in {"8070", "8080", "8081"}, "only the applications, the API and the manager listen"
+        host, database_port = answers.get("database", ("", None))
+        listeners = {
+            **dict.fromkeys(("8070", "8080", "8081"), answers.get("port")),
+            f"{host}:5432": database_port,
+        }
+        assert ports[1] in listeners, "only the applications, the API, the manager and the database listen"
         target = words[0] if words else options.get("--target") or options["--target-resource-id"]
         if target in answers.get("down", []):
             sys.exit(f"{target} is not connected")
-        _forward(int(ports[0]), None if target in answers.get("silent", []) else answers["port"])
+        _forward(int(ports[0]), None if target in answers.get("silent", []) else listeners[ports[1]])
     if command.endswith(("kubeconfig", "credentials", "keygen")):
         file = next(filter(None, map(options.get, ("--kubeconfig", "--file", "-f"))), None)
         with open(file or environment["KUBECONFIG"], "w", encoding="utf-8") as output:

@@ -1,13 +1,14 @@
-"""`aether-infra tunnel`: forward the management API, the dashboard and the applications to localhost."""
+"""`aether-infra tunnel`: forward the management API, the dashboard, the applications or the database to localhost."""
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 
 import click
 
 from aether_infra.cli.target_options import Target, target_options
+from aether_infra.cli.tunnel_database import forward_database, prepare_psql
 from aether_infra.errors import CommandError, UsageError
 from aether_infra.messages.progress import report
 from aether_infra.operations.connection import find_node, open_access
@@ -33,31 +34,75 @@ OUTAGE_SECONDS = 900
     type=click.IntRange(1, 65535),
     help="Local port of the applications. Default: the same as on the node.",
 )
+@click.option("--database", is_flag=True, help="Forward only the port of the cluster's database, on AWS.")
+@click.option("--show-password", is_flag=True, help="With --database, also print its password.")
 @target_options
-def command(target: Target, name: str | None, port: int | None, app_port: int | None) -> None:
+def command(
+    target: Target,
+    name: str | None,
+    port: int | None,
+    app_port: int | None,
+    *,
+    database: bool,
+    show_password: bool,
+) -> None:
     r"""Forward local ports to the management API, Aether's dashboard and the applications until you press Ctrl-C.
 
     \b
     aether-infra tunnel
     aether-infra tunnel --node manager
+    aether-infra tunnel --database
 
     If the node stops responding, the tunnel reconnects to another one, and waits up to 15 minutes for it.
-    `aether-infra key` prints a key to sign in with.
+    `aether-infra key` prints a key to sign in with. With --database, the command prints how to run psql.
     """
-    with open_access(target.find(), read_only=True) as access:
+    if show_password and not database:
+        raise click.UsageError("--show-password has no effect without --database")
+    if database and app_port:
+        raise click.UsageError("--app-port has no effect with --database")
+    options = ["--node", name] if name else []
+    options += ["--app-port", str(app_port)] if app_port else []
+    options += [
+        flag for flag, given in (("--database", database), ("--show-password", show_password)) if given
+    ]
+    with open_access(target.find(), read_only=True) as access, suppress(KeyboardInterrupt):
         is_manager = name is not None and find_node(access, name).role == "manager"
-        port = port or (access.cluster.manager_port if is_manager else access.cluster.management_port)
-        if is_listening(port):
-            options = ["--node", name] if name else []
-            options += ["--app-port", str(app_port)] if app_port else []
-            remedy = access.cluster.remedy(
-                "To use a free one", " ".join(["tunnel", *options, f"--port {free_port()}"])
-            )
-            raise CommandError(f"port {port} is in use", remedies=[remedy])
-        if app_port and is_manager:
-            raise click.UsageError("--app-port has no effect with the manager, which runs no applications")
-        with suppress(KeyboardInterrupt):
+        if is_manager and (app_port or database):
+            option = "--database" if database else "--app-port"
+            raise click.UsageError(f"{option} has no effect with the manager, which runs no applications")
+        if database:
+            _open_database(access, name, port, options, show_password=show_password)
+        else:
+            port = port or (access.cluster.manager_port if is_manager else access.cluster.management_port)
+            _require_free(access, port, options)
             _keep_open(partial(_forward, access, name, port, app_port))
+
+
+def _require_free(access: ClusterAccess, port: int, options: list[str]) -> None:
+    if is_listening(port):
+        remedy = access.cluster.remedy(
+            "To use a free one", " ".join(["tunnel", *options, f"--port {free_port()}"])
+        )
+        raise CommandError(f"port {port} is in use", remedies=[remedy])
+
+
+def _open_database(
+    access: ClusterAccess, name: str | None, port: int | None, options: list[str], *, show_password: bool
+) -> None:
+    database = access.find_database()
+    if not database:
+        raise UsageError(
+            f"the stack of {access.cluster.name} has deployed no database: see `aether-infra docs database`"
+        )
+    port = port or database.port
+    _require_free(access, port, options)
+    with prepare_psql(database, port) as psql:
+        lines = [f"$ {psql}", *([f"Password: {database.password}"] if show_password else [])]
+        _keep_open(partial(forward_database, database, partial(_list_nodes, access, name), port, lines))
+
+
+def _list_nodes(access: ClusterAccess, name: str | None) -> Sequence[PlatformNode]:
+    return [find_node(access, name)] if name else access.nodes.find("core")
 
 
 def _keep_open(forward: Callable[[], None]) -> None:
@@ -91,8 +136,7 @@ def _reconnect(forward: Callable[[], None]) -> None:
 
 def _forward(access: ClusterAccess, name: str | None, port: int, app_port: int | None) -> None:
     """Forward the ports to one node, until it stops responding."""
-    nodes = [find_node(access, name)] if name else access.nodes.find("core")
-    with access.tunnels.open(nodes, port) as (node, _, is_open):
+    with access.tunnels.open(_list_nodes(access, name), port) as (node, _, is_open):
         click.echo(
             f"http://{LOOPBACK}:{port}/ serves the API and dashboard of {node.name} in {access.cluster.name}"
         )

@@ -1,10 +1,12 @@
 """The access to a running cluster. Each cloud assembles it in `create_access` of its `remote/access.py`."""
 
+from collections.abc import Callable
 from contextlib import ExitStack
 
 from attrs import define, field
 
 from aether_infra.remote.cluster_identity import Identity
+from aether_infra.remote.database import DatabaseAccess
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.inventory import Inventory
 from aether_infra.remote.key_store import KeyStore
@@ -31,6 +33,8 @@ class ClusterAccess:
     manager_workers: ManagerWorkers
     volumes: Volumes = field(factory=Volumes)
     routing: Routing = field(factory=Routing)
+    find_database: Callable[[], DatabaseAccess | None] = lambda: None
+    """Returns the database that the cluster's stack has created, if there is one."""
     management_url: str = ""
     """The URL that is open to `management_cidrs`; empty if commands use a tunnel."""
     cleanup: ExitStack = field(factory=ExitStack)

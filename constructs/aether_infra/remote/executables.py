@@ -237,6 +237,7 @@ def private_file(content: str) -> Iterator[str]:
     """Yield the path of a private temporary file. Unlike a command-line argument, other users cannot read it."""
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory, "value")
+        path.touch(mode=0o600)  # psql ignores a password file that others could read.
         path.write_bytes(content.encode())
         yield str(path)
 

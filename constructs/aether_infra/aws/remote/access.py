@@ -11,6 +11,7 @@ from typing import Final
 from attrs import evolve, field, frozen
 
 from aether_infra.aws.remote.cli import ARN_ACCOUNT, SESSION_PLUGIN, AwsCli
+from aether_infra.aws.remote.database import find_database
 from aether_infra.aws.remote.ec2_instances import InstanceRestarter, Instances, ManagerInstances, run_command
 from aether_infra.aws.remote.ecs import ManagerTasks, TaskRestarter, Tasks
 from aether_infra.aws.remote.hiding_rules import ListenerRouting
@@ -71,10 +72,11 @@ def registry_cli(cluster: DeployedCluster) -> Executable:
 def _assemble(
     aws: AwsCli, nodes: Tasks | Instances, restarter: Restarter, workers: ManagerWorkers
 ) -> ClusterAccess:
+    keys = SecretsManagerKeys(aws.cluster, aws)
     return ClusterAccess(
         cluster=aws.cluster,
         identity=AwsAccount(aws),
-        keys=SecretsManagerKeys(aws.cluster, aws),
+        keys=keys,
         lock=ParameterLock(aws),
         nodes=nodes,
         restarter=restarter,
@@ -82,6 +84,7 @@ def _assemble(
         tunnels=SessionTunnels(aws.cluster, aws, nodes.session_target),
         manager_workers=workers,
         routing=ListenerRouting(aws),
+        find_database=partial(find_database, aws, keys, nodes.session_target),
         management_url=_find_management_url(aws.cluster),
     )
 

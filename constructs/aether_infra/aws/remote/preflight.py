@@ -13,6 +13,7 @@ from aether_infra.aws.formats import IP_ADDRESS
 from aether_infra.aws.remote.access import AwsAccount
 from aether_infra.aws.remote.cli import ARN_ACCOUNT, ARN_REGION, AWS, SESSION_PLUGIN, AwsCli
 from aether_infra.aws.remote.credentials import AwsCredentials
+from aether_infra.aws.remote.database import check_free_plan, check_orderable
 from aether_infra.aws.remote.dns_checks import DnsChecks
 from aether_infra.aws.remote.guardduty import find_guardduty_resources
 from aether_infra.aws.remote.listener_checks import check_listener, find_rule_conflict
@@ -184,7 +185,7 @@ class AwsPreflight(Preflight[AwsConfig]):
         return list_lookups(self.section, self.aws)
 
     def check_account(self) -> Iterator[CheckResult]:
-        """Query the caller, the DNS zones, the certificates, the quotas and the EKS versions."""
+        """Query the caller, the DNS zones, the certificates, the quotas, the database and the EKS versions."""
         section = self.section
         aws = self.aws
         yield CheckResult(aws("sts get-caller-identity")["Arn"])
@@ -192,6 +193,10 @@ class AwsPreflight(Preflight[AwsConfig]):
         if section.kms_key_arn and section.compute != "fargate":
             yield from tolerate_failure("service-linked role of Auto Scaling", self._check_linked_role)
         yield from self._check_quotas()
+        if section.has_database:
+            yield from tolerate_failure("class of the database", partial(check_orderable, aws, section))
+            if self._has_free_plan:
+                yield check_free_plan(section)
         yield from tolerate_failure("Kubernetes version", partial(self.check_version, self._list_versions))
         if vpc_id := section.vpc_id:
             yield from tolerate_failure(f"DNS servers of {vpc_id}", partial(self._check_dns_servers, vpc_id))
@@ -300,11 +305,18 @@ class AwsPreflight(Preflight[AwsConfig]):
             standard,
             lambda name: types[name]["VCpuInfo"]["DefaultVCpus"],
         )
+        if self._has_free_plan:
+            for name in names:
+                fix = "the Free plan cannot launch it. Upgrade the account to the paid plan"
+                yield require(f"instance type {name}", types[name]["FreeTierEligible"], fix)
+
+    @cached_property
+    def _has_free_plan(self) -> bool:
         with suppress(AccessError):  # accounts from before July 2025 have no plan
-            if self.aws("freetier get-account-plan-state", region="us-east-1")["accountPlanType"] == "FREE":
-                for name in names:
-                    fix = "the Free plan cannot launch it. Upgrade the account to the paid plan"
-                    yield require(f"instance type {name}", types[name]["FreeTierEligible"], fix)
+            return bool(
+                self.aws("freetier get-account-plan-state", region="us-east-1")["accountPlanType"] == "FREE"
+            )
+        return False
 
     def _list_versions(self) -> list[str]:
         supported = {"STANDARD_SUPPORT"}
