@@ -9,9 +9,9 @@ from pathlib import Path
 
 import iam
 import pytest
-import yaml
 from doc_pages import ROOT, blocks
 from pipeline_policies import ON_BEHALF, UNUSED_DEPENDENCIES, find_denied, print_policies, read_policy
+from release_pipeline import JOBS, STAGES, find_inputs, list_scripts
 
 WORKFLOW, BRANCH_WORKFLOW = blocks(ROOT / "docs/how-to/pipeline.md", "yaml")
 MAX_POLICY_CHARACTERS = 6144
@@ -32,7 +32,10 @@ database = {{}}
 """
 NODE_24 = {
     "actions/checkout": 5,
+    "actions/download-artifact": 7,
+    "actions/setup-java": 5,
     "actions/setup-python": 6,
+    "actions/upload-artifact": 6,
     "aws-actions/configure-aws-credentials": 6,
     "hashicorp/setup-terraform": 4,
 }
@@ -51,12 +54,12 @@ def test_the_trusted_subjects_match_the_tokens_of_a_new_repository() -> None:
     page = (ROOT / "docs/how-to/pipeline.md").read_text("utf-8")
     values = {"OWNER": "acme", "OWNER_ID": "12", "REPOSITORY": "shop", "REPOSITORY_ID": "34"}
     subjects = {
-        role: re.sub("[A-Z][A-Z_]+", lambda name: values[name[0]], subject)
+        role: re.sub("[A-Z][A-Z_]+", lambda name: values.get(name[0], name[0]), subject)
         for role, subject in re.findall(r"\| `(\w+)` \| `(repo:\S+)`", page)
     }
     assert subjects == {
         "plan": "repo:acme@12/shop@34:pull_request",
-        "deploy": "repo:acme@12/shop@34:ref:refs/heads/main",
+        "deploy": "repo:acme@12/shop@34:environment:NAME",
     }
 
 
@@ -70,13 +73,28 @@ def test_actionlint_accepts_the_workflow(workflow: str) -> None:
 
 
 def test_pull_requests_share_neither_role_nor_concurrency_group_with_deployments() -> None:
-    plan, deploy = (yaml.safe_load(WORKFLOW)["jobs"][name] for name in ("plan", "deploy"))
-    assert plan["concurrency"]["group"] != deploy["concurrency"]["group"]
-    assert not deploy["concurrency"]["cancel-in-progress"]
-    assert deploy["if"] == "github.event_name == 'push'"
+    plan = JOBS["plan"]
+    assert len({JOBS[name]["concurrency"]["group"] for name in ("plan", *STAGES)}) == 3
+    assert not any(JOBS[name]["concurrency"]["cancel-in-progress"] for name in STAGES)
+    assert JOBS["build"]["if"] == "github.event_name == 'push'"
+    assert "environment" not in plan
     assert "role/plan" in str(plan)
     assert "role/deploy" not in str(plan)
     assert plan["steps"][-1]["env"] == {"TF_CLI_ARGS_plan": "-refresh=false -lock=false"}
+
+
+def test_production_gets_the_build_of_staging_after_an_approval() -> None:
+    assert JOBS["build"]["permissions"] == {"contents": "read"}, "the build's plug-ins get no credentials"
+    assert JOBS["production"]["needs"] == ["build", "staging"]
+    assert JOBS["production"]["steps"] == JOBS["staging"]["steps"]
+    for stage in STAGES:
+        assert JOBS[stage]["environment"] == stage
+        download = find_inputs(stage, "actions/download-artifact")
+        assert download["artifact-ids"] == "${{ needs.build.outputs.artifact }}"
+        assert list_scripts(stage) == [
+            "aether-infra deploy --yes",
+            f"aether-infra app deploy {download['path']}/*.jar",
+        ]
 
 
 def test_the_planning_role_can_neither_read_the_keys_nor_change_anything() -> None:
