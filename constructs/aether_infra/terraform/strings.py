@@ -96,6 +96,15 @@ def to_token(expression: str) -> str:
     return Token.as_string(Token.as_any(interpolate(expression)))
 
 
+def detect_unknown(condition: str) -> str:
+    """Return an expression that tells whether a Boolean is unknown, for which Terraform has no function.
+
+    With a known value, one of the two indexes is out of range. With an unknown value, neither is an error, and the
+    length of the list is still known.
+    """
+    return f"can(length([[0][{condition} ? 0 : 1], [0][{condition} ? 1 : 0]]))"
+
+
 def defer(compute: Callable[[], object]) -> IResolvable:
     """A token for a value that is computed at synthesis, when the app is complete."""
     return Lazy.any_value(_Producer(compute))

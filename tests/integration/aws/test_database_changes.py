@@ -176,6 +176,8 @@ def account(
 @pytest.mark.parametrize("cli", ["newest"])
 def test_terraform_blocks_what_cannot_be_undone(account: Account) -> None:
     account.use_database(version=17)
+    (account.directory / "own.tf").write_text('resource "terraform_data" "own" {}', "utf-8")
+    terraform(account.directory, "import", "terraform_data.own", "before-the-first-deployment")
     account.run("apply")
     for arguments, message in (
         ({"version": 18}, "it upgrades the database shop from PostgreSQL 17.6 to 18"),

@@ -94,6 +94,7 @@ def test_a_team_can_upgrade_and_cannot_reach_another_cluster_by_accident(
         name for name in helpers if re.search("protected-since|release-since|kubernetes-cluster", name)
     ]:
         del helpers[name]  # Version 0.7.0 has none of them.
+        helpers["protected"]["for_each"].pop(f"terraform_data.{name}", None)
     workspace.apply(earlier)
     workspace.apply(from_team("upgraded", "rc4"))
 

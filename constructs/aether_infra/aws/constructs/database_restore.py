@@ -19,7 +19,7 @@ from aether_infra.aws.constructs.lambda_function import add_function
 from aether_infra.aws.database_settings import is_point_in_time, name_restored_prefix, name_stem
 from aether_infra.cluster.names import resource_name
 from aether_infra.terraform.builtin import DataResource, resource_address
-from aether_infra.terraform.strings import encode_json
+from aether_infra.terraform.strings import detect_unknown, encode_json
 
 OWNER_TAG: Final = "aether-database"
 """Its value is the database's subnet group, which no other stack has. It finds the source of a point in time."""
@@ -137,7 +137,10 @@ class Restore(Construct):
 
         It exists from the first restore on, and may never change the current instance.
         """
-        count = Token.as_number(f"${{{self.was_requested} ? 1 : 0}}")
+        # `terraform import` needs a known count, but treats the record as unknown until it is deployed.
+        count = Token.as_number(
+            f"${{{detect_unknown(self.was_requested)} ? 0 : {self.was_requested} ? 1 : 0}}"
+        )
         scope = Construct(self, "retirement")
         name = resource_name(self._name, "restore", limit=64)
         role = ServiceRole(scope, "role", name=name, service="lambda.amazonaws.com", existing=role_arn)

@@ -11,6 +11,7 @@ from aether_infra.kubernetes.constructs.resource import KubernetesDataSource, Ku
 from aether_infra.kubernetes.shared_names import SETTINGS
 from aether_infra.terraform.argument_checks import to_operand
 from aether_infra.terraform.builtin import DataResource
+from aether_infra.terraform.strings import detect_unknown
 
 MANAGED_BY: Final = "app.kubernetes.io/managed-by"
 INSTANCE: Final = "app.kubernetes.io/instance"
@@ -53,7 +54,7 @@ class Namespace(KubernetesResource):
         )
         # `terraform import` needs a known count, but treats every resource that is not deployed yet as unknown.
         decision = f"{creation.fqn}.input.create"
-        creates = f"{_is_unknown(decision)} ? ({is_needed}) : {decision}"
+        creates = f"{detect_unknown(decision)} ? ({is_needed}) : {decision}"
         super().__init__(
             scope,
             id_,
@@ -130,12 +131,3 @@ class Namespace(KubernetesResource):
         pin.lifecycle = TerraformResourceLifecycle(
             ignore_changes=["input"], postcondition=[same_cluster, not_redirected, not_occupied]
         )
-
-
-def _is_unknown(condition: str) -> str:
-    """Return an expression that tells whether a Boolean is unknown, for which Terraform has no function.
-
-    With a known value, one of the two indexes is out of range. With an unknown value, neither is an error, and the
-    length of the list is still known.
-    """
-    return f"can(length([[0][{condition} ? 0 : 1], [0][{condition} ? 1 : 0]]))"
