@@ -65,7 +65,7 @@ def command(
     options += [
         flag for flag, given in (("--database", database), ("--show-password", show_password)) if given
     ]
-    with open_access(target.find(), read_only=True) as access, suppress(KeyboardInterrupt):
+    with open_access(target.find(), read_only=True) as access:
         is_manager = name is not None and find_node(access, name).role == "manager"
         if is_manager and (app_port or database):
             option = "--database" if database else "--app-port"
@@ -106,10 +106,11 @@ def _list_nodes(access: ClusterAccess, name: str | None) -> Sequence[PlatformNod
 
 
 def _keep_open(forward: Callable[[], None]) -> None:
-    """Forward until the process ends. Once that has worked, a failure is an outage, and is waited out."""
-    forward()
-    while True:
-        _reconnect(forward)
+    """Forward until Ctrl-C. Once that has worked, a failure is an outage, and is waited out."""
+    with suppress(KeyboardInterrupt):
+        forward()
+        while True:
+            _reconnect(forward)
 
 
 def _reconnect(forward: Callable[[], None]) -> None:

@@ -80,9 +80,9 @@ class NodeAccess(Construct):
         self._allowed_cidrs = allowed_cidrs
         self._prefix_list_ids = allowed_prefix_list_ids
         self._joined: Sequence[ITerraformDependable] = ()
+        """The resources that complete when the core nodes have joined. The cluster sets them, and its alarms wait."""
         self._database: tuple[str, int] | None = None
         """The identifier of the nodes' database, and about how many connections it accepts."""
-        """The resources that complete when the core nodes have joined. The cluster sets them, and its alarms wait."""
         if load_balancer is None and (allowed_cidrs or allowed_prefix_list_ids or management_cidrs):
             load_balancer = LoadBalancer(
                 self,

@@ -79,9 +79,9 @@ class AwsStack(InfrastructureStack[AwsConfig]):
         self.nodes = self._add_nodes()
         self._add_egress()
         for grant in aws.grants:
-            self.nodes.grant(
-                *([escape_template(each) for each in grant[key]] for key in ("actions", "resources"))
-            )
+            actions = [escape_template(action) for action in grant["actions"]]
+            resources = [escape_template(resource) for resource in grant["resources"]]
+            self.nodes.grant(actions, resources)
         self._protect_listener_rule()
         self.alarms = self._add_alarms() if aws.alarms else None
         self._add_outputs(

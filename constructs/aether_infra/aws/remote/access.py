@@ -73,6 +73,7 @@ def _assemble(
     aws: AwsCli, nodes: Tasks | Instances, restarter: Restarter, workers: ManagerWorkers
 ) -> ClusterAccess:
     keys = SecretsManagerKeys(aws.cluster, aws)
+    tunnels = SessionTunnels(aws.cluster, aws, nodes.session_target)
     return ClusterAccess(
         cluster=aws.cluster,
         identity=AwsAccount(aws),
@@ -81,10 +82,10 @@ def _assemble(
         nodes=nodes,
         restarter=restarter,
         logs=CloudWatchLogs(aws, nodes.stream_prefix),
-        tunnels=SessionTunnels(aws.cluster, aws, nodes.session_target),
+        tunnels=tunnels,
         manager_workers=workers,
         routing=ListenerRouting(aws),
-        find_database=partial(find_database, aws, keys, nodes.session_target),
+        find_database=partial(find_database, aws, keys, tunnels.forward),
         management_url=_find_management_url(aws.cluster),
     )
 
@@ -283,13 +284,17 @@ class SessionTunnels(Tunnels):
     aws: AwsCli
     session_target: Callable[[PlatformNode], str]
 
-    def forward(self, node: PlatformNode, remote_port: int, port: int) -> Tunnel:
-        """Forward a port to a task or an instance.
+    def forward(self, node: PlatformNode, remote_port: int, port: int, *, host: str = "") -> Tunnel:
+        """Forward a port to a task or an instance, or through it to `host`.
 
         Source: https://docs.aws.amazon.com/systems-manager/latest/userguide/session-manager-working-with-sessions-start.html
         """
         SESSION_PLUGIN.find()
         target = self.session_target(node)
-        ports = {"portNumber": [str(remote_port)], "localPortNumber": [str(port)]}
-        command = f"ssm start-session --target {target} --document-name AWS-StartPortForwardingSession"
-        return self.aws.executable().listen(port, command, "--parameters", json.dumps(ports))
+        document = "AWS-StartPortForwardingSession"
+        parameters = {"portNumber": [str(remote_port)], "localPortNumber": [str(port)]}
+        if host:
+            document = "AWS-StartPortForwardingSessionToRemoteHost"
+            parameters = {"host": [host], **parameters}
+        command = f"ssm start-session --target {target} --document-name {document}"
+        return self.aws.executable().listen(port, command, "--parameters", json.dumps(parameters))

@@ -1,18 +1,15 @@
 """The database on RDS of a deployed cluster, and whether an account can create one."""
 
-import json
 from collections.abc import Callable, Iterator
-from functools import partial
 
 from attrs import frozen
 
 from aether_infra.aws.config import AwsConfig
 from aether_infra.aws.database_settings import DEFAULT_VERSION, name_secret_prefix, read_root_certificates
-from aether_infra.aws.remote.cli import SESSION_PLUGIN, AwsCli
+from aether_infra.aws.remote.cli import AwsCli
 from aether_infra.cluster.node_settings import CA_KEY
 from aether_infra.remote.database import DatabaseAccess
 from aether_infra.remote.executables import AccessError, Tunnel
-from aether_infra.remote.inventory import PlatformNode
 from aether_infra.remote.key_store import KeyStore
 from aether_infra.remote.preflight import CheckResult, require
 
@@ -20,25 +17,25 @@ FREE_CLASSES = ("db.t3.micro", "db.t4g.micro")
 """Source: https://aws.amazon.com/rds/free/ (as of 2027-01)."""
 
 
-def find_database(
-    aws: AwsCli, keys: KeyStore, session_target: Callable[[PlatformNode], str]
-) -> DatabaseAccess | None:
+def find_database(aws: AwsCli, keys: KeyStore, forward: Callable[..., Tunnel]) -> DatabaseAccess | None:
     """Describe the instance in the state, and read its password. None if the cluster has no database."""
-    for instance in aws.cluster.find("aws_db_instance"):
-        # Unlike the identifier of a restored instance, this starts with the whole name of the database.
-        name = (instance["final_snapshot_identifier"] or "").rpartition("-final-")[0]
-        secret = aws.cluster.require("aws_secretsmanager_secret", name_prefix=name_secret_prefix(name))
-        return DatabaseAccess(
-            identifier=instance["identifier"],
-            host=instance["address"],
-            port=instance["port"],
-            name=instance["db_name"],
-            user=instance["username"],
-            password=keys.read_reference(secret["arn"]),
-            ca_certificates=_find_certificates(aws),
-            forward=partial(_forward, aws, session_target, instance["address"], instance["port"]),
-        )
-    return None
+    instance = next(iter(aws.cluster.find("aws_db_instance")), None)
+    if instance is None:
+        return None
+    # Unlike the identifier of a restored instance, this starts with the whole name of the database.
+    name = (instance["final_snapshot_identifier"] or "").rpartition("-final-")[0]
+    secret = aws.cluster.require("aws_secretsmanager_secret", name_prefix=name_secret_prefix(name))
+    host, remote_port = instance["address"], instance["port"]
+    return DatabaseAccess(
+        identifier=instance["identifier"],
+        host=host,
+        port=remote_port,
+        name=instance["db_name"],
+        user=instance["username"],
+        password=keys.read_reference(secret["arn"]),
+        ca_certificates=_find_certificates(aws),
+        forward=lambda node, port: forward(node, remote_port, port, host=host),
+    )
 
 
 def _find_certificates(aws: AwsCli) -> str:
@@ -48,22 +45,6 @@ def _find_certificates(aws: AwsCli) -> str:
     raise AccessError(
         f"Aether Infra has no root certificate of RDS in {aws.region}, so psql could not verify it"
     )
-
-
-def _forward(  # noqa: PLR0917 - all but the last two are bound
-    aws: AwsCli,
-    session_target: Callable[[PlatformNode], str],
-    host: str,
-    remote_port: int,
-    node: PlatformNode,
-    port: int,
-) -> Tunnel:
-    """Source: https://docs.aws.amazon.com/systems-manager/latest/userguide/session-manager-working-with-sessions-start.html."""
-    SESSION_PLUGIN.find()
-    parameters = {"host": [host], "portNumber": [str(remote_port)], "localPortNumber": [str(port)]}
-    document = "AWS-StartPortForwardingSessionToRemoteHost"
-    command = f"ssm start-session --target {session_target(node)} --document-name {document}"
-    return aws.executable().listen(port, command, "--parameters", json.dumps(parameters))
 
 
 @frozen
