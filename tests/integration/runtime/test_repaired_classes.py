@@ -54,9 +54,10 @@ def declarations(tmp_path_factory):
 def agent(tmp_path_factory, declarations):
     classes = tmp_path_factory.mktemp("classes")
     run_javac(find_jdk(), NODE_SOURCES / "repairs", classes, "--source-path", declarations)
+    compile_sources([HERE / "ClusterAgent.java"], classes, classes)
     path = tmp_path_factory.mktemp("agent") / "agent.jar"
     with zipfile.ZipFile(path, "w") as jar:
-        jar.writestr("META-INF/MANIFEST.MF", "Premain-Class: aetherinfra.repairs.Repairs\n")
+        jar.writestr("META-INF/MANIFEST.MF", "Premain-Class: ClusterAgent\n")
         for file in classes.rglob("*.class"):
             jar.write(file, file.relative_to(classes))
     return path

@@ -12,7 +12,7 @@ import java.lang.invoke.VarHandle;
 /// Finds at the start the errors that the JVM would report only when it first runs an instruction.
 ///
 /// The hooks are compiled against `declarations.txt`, so the compiler has not checked them against Aether.
-final class Linker {
+public final class Linker {
     private Linker() {}
 
     /// Loads and verifies a class, and runs none of its code.
@@ -33,7 +33,7 @@ final class Linker {
     }
 
     /// A private field of Aether. Hooks keep the result in a static field, so that [#link] notices a missing one.
-    static VarHandle privateField(Class<?> owner, String name, Class<?> type) {
+    public static VarHandle privateField(Class<?> owner, String name, Class<?> type) {
         try {
             return MethodHandles.privateLookupIn(owner, MethodHandles.lookup()).findVarHandle(owner, name, type);
         } catch (ReflectiveOperationException error) {

@@ -29,23 +29,23 @@ import java.util.function.Consumer;
 /// Adds calls of hooks to Aether's instance methods. Every operation throws if the method is not as expected.
 ///
 /// A hook is a public static method that has the name of the method that calls it.
-final class Patcher {
+public final class Patcher {
     /// The new content of each changed class, by its internal name.
     private final Map<String, byte[]> changed = new LinkedHashMap<>();
     private final Set<Class<?>> hookClasses = new LinkedHashSet<>();
 
     /// Calls a hook at the start of a void method. The hook gets the object and the method's arguments.
-    void before(String target, String method, Class<?> hooks) {
+    public void before(String target, String method, Class<?> hooks) {
         insertAtStart(target, method, hooks, ConstantDescs.CD_void);
     }
 
     /// Like [#before], but the method runs only if the hook returns true.
-    void guard(String target, String method, Class<?> hooks) {
+    public void guard(String target, String method, Class<?> hooks) {
         insertAtStart(target, method, hooks, ConstantDescs.CD_boolean);
     }
 
     /// Passes a method's result through a hook. The hook gets the result and the object, and returns the new result.
-    void after(String target, String method, Class<?> hooks) {
+    public void after(String target, String method, Class<?> hooks) {
         var result = findMethod(read(target), method).methodTypeSymbol().returnType();
         var hook = findHook(hooks, method, MethodTypeDesc.of(result, result, ClassDesc.ofInternalName(target)));
         change(target, method, (code, element) -> {
@@ -58,7 +58,7 @@ final class Patcher {
     }
 
     /// Calls a hook at the start of a method. The hook gets the object and all arguments, and returns the one at `index`.
-    void replaceArgument(String target, String method, int index, Class<?> hooks) {
+    public void replaceArgument(String target, String method, int index, Class<?> hooks) {
         var type = findMethod(read(target), method).methodTypeSymbol();
         var argument = type.parameterType(index);
         callAtStart(target, method, hooks, argument, code -> code.storeLocal(TypeKind.from(argument), code.parameterSlot(index)));

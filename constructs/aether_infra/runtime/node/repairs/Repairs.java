@@ -5,13 +5,10 @@ import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
 
-/// The Java agent that repairs Aether 1.0.0-rc4. A node has all repairs, or it does not start.
+/// Applies the repairs of Aether 1.0.0-rc4. A node has all repairs, or it does not start.
 ///
 /// The argument `omit=NAME,NAME` leaves repairs out, so that a test can show the bug that each one repairs.
 public final class Repairs {
-    private static final List<Repair> ALL =
-            List.of(new BatchIds(), new LateBatches(), new Drain(), new Readers(), new BootstrapKey());
-
     private static final String OMIT = "omit=";
 
     /// `EX_CONFIG` of sysexits.h: another start would fail in the same way.
@@ -19,10 +16,15 @@ public final class Repairs {
 
     private Repairs() {}
 
-    public static void premain(String argument, Instrumentation jvm) {
-        var omitted = parseOmitted(argument);
+    /// The repairs that every node needs, whatever its applications do.
+    public static List<Repair> list() {
+        return List.of(new BatchIds(), new LateBatches(), new Drain(), new Readers(), new BootstrapKey());
+    }
+
+    public static void apply(List<Repair> repairs, String argument, Instrumentation jvm) {
+        var omitted = parseOmitted(repairs, argument);
         var patcher = new Patcher();
-        for (var repair : ALL) {
+        for (var repair : repairs) {
             if (!omitted.contains(repair.name())) {
                 require("the repair " + repair.name() + " does not fit", () -> repair.prepare(patcher));
             }
@@ -30,7 +32,7 @@ public final class Repairs {
         require("the repairs do not fit", () -> patcher.install(jvm));
     }
 
-    private static Set<String> parseOmitted(String argument) {
+    private static Set<String> parseOmitted(List<Repair> repairs, String argument) {
         if (argument == null || argument.isEmpty()) {
             return Set.of();
         }
@@ -38,7 +40,7 @@ public final class Repairs {
             halt("the agent's argument must be omit=NAME,NAME, but is " + argument);
         }
         var omitted = new TreeSet<>(List.of(argument.substring(OMIT.length()).split(",", -1)));
-        var names = ALL.stream().map(Repair::name).toList();
+        var names = repairs.stream().map(Repair::name).toList();
         var unknown = omitted.stream().filter(name -> !names.contains(name)).toList();
         if (!unknown.isEmpty()) {
             halt("cannot omit the unknown repairs " + unknown + ". The repairs are " + names);

@@ -1,0 +1,13 @@
+package aetherinfra.events;
+
+import aetherinfra.repairs.Repair;
+import java.util.List;
+
+/// The repairs of events and schedules.
+public final class EventsRepairs {
+    private EventsRepairs() {}
+
+    public static List<Repair> list() {
+        return List.of();
+    }
+}
