@@ -64,6 +64,8 @@ NODE_KEYS: Final = re.compile(
 """The keys that have subjects of their own."""
 UNRECORDED_KEYS: Final = re.compile(r"cloud\.(?:provider|state\..*|aws\.database\.restore_from)")
 """The keys that select a stack or its state, or request one action, and say nothing about what is in the stack."""
+ITEMIZED_KEY: Final = "cloud.aws.grants"
+"""The list whose tables each have subjects of their own, so that the review shows what a role gains."""
 
 
 @frozen
@@ -219,7 +221,7 @@ def summarize_keys(config: AetherConfig, section: CloudSection, *, runs_nodes: b
             facts[place] = Fact("enabled", is_shown=True)
         for key, value in _list_keys(config, place, table):
             written = config.raw_value(key, resolved=False)
-            if isinstance(written, list) and written and isinstance(written[0], dict):
+            if key == ITEMIZED_KEY:
                 for index, (item, as_written) in enumerate(zip(value, written, strict=True)):
                     facts |= _summarize_key(join_path(key, index), item, as_written)
             else:
