@@ -5,8 +5,10 @@ import java.lang.classfile.CodeElement;
 import java.lang.classfile.instruction.FieldInstruction;
 import java.lang.classfile.instruction.InvokeInstruction;
 import java.lang.constant.ConstantDescs;
+import java.lang.invoke.MethodHandle;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.MethodHandles.Lookup;
+import java.lang.invoke.MethodType;
 import java.lang.invoke.VarHandle;
 
 /// Finds at the start the errors that the JVM would report only when it first runs an instruction.
@@ -38,6 +40,24 @@ public final class Linker {
             return MethodHandles.privateLookupIn(owner, MethodHandles.lookup()).findVarHandle(owner, name, type);
         } catch (ReflectiveOperationException error) {
             throw new IllegalStateException(error.getMessage(), error);
+        }
+    }
+
+    /// Like [#privateField], for an instance method.
+    public static MethodHandle privateMethod(Class<?> owner, String name, Class<?> result, Class<?>... parameters) {
+        try {
+            return MethodHandles.privateLookupIn(owner, MethodHandles.lookup()).findVirtual(owner, name, MethodType.methodType(result, parameters));
+        } catch (ReflectiveOperationException error) {
+            throw new IllegalStateException(error.getMessage(), error);
+        }
+    }
+
+    /// A class of Aether that is not public, so that no hook may name it in a class literal or a cast.
+    public static Class<?> privateClass(String name) {
+        try {
+            return Class.forName(name, false, ClassLoader.getSystemClassLoader());
+        } catch (ClassNotFoundException error) {
+            throw new IllegalStateException("the class " + name + " is missing", error);
         }
     }
 
