@@ -66,7 +66,7 @@ public final class Patcher {
     public void after(String target, String method, Class<?> hooks) {
         var type = withObject(findMethod(read(target), method));
         var declared = findOnly(read(hooks), method).methodTypeSymbol().parameterCount() - 1;
-        var passed = type.dropParameterTypes(Math.clamp(declared, 0, type.parameterCount()), type.parameterCount());
+        var passed = MethodTypeDesc.of(type.returnType(), type.parameterList().stream().limit(Math.max(declared, 0)).toList());
         var hook = findHook(hooks, method, passed.insertParameterTypes(0, type.returnType()));
         insertBeforeReturn(target, method, code -> {
             loadArguments(code, passed.parameterList());
