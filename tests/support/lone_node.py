@@ -10,7 +10,7 @@ from pathlib import Path
 import httpx
 import tomli_w
 from attrs import frozen
-from bare_nodes import APPLICATION, JAVA_OPTIONS, NODE_JAR
+from bare_nodes import JAVA_OPTIONS, NODE_JAR
 from compile_java import find_jdk
 from servers import reserve_port
 
@@ -20,7 +20,6 @@ from aether_infra.runtime import bundle
 ADMIN_KEY = "admin-0123456789"
 CLIENT_KEY = "client-0123456789"
 KEYS = f"{ADMIN_KEY}:ci:service:ADMIN;{CLIENT_KEY}:client:service:VIEWER"
-MAIN = APPLICATION.with_name("LoneNode.java")
 
 
 @frozen
@@ -114,20 +113,18 @@ def run_lone_node(
         "app-http": {"enabled": True, "port": application_port},
     }
     (home / "aether.toml").write_text(tomli_w.dumps(merge_settings(own, tables)), encoding="utf-8")
-    tools = find_jdk() / "bin"
-    compiler = [tools / "javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-nowarn", "-cp", NODE_JAR]
-    subprocess.run([*compiler, "-d", home / "classes", MAIN], check=True, timeout=300)
     command = [
         *wrapper,
-        tools / "java",
+        find_jdk() / "bin/java",
         *JAVA_OPTIONS,
         f"-javaagent:{bundle.NODE_JAR}={'off' if omit == 'all' else 'on'}",
         f"-Daether-infra.repairs={omit and f'omit={omit}'}",
+        "-Daether-infra.single-copy=true",
         "-Dlog4j2.configurationFile=classpath:aether-infra-log4j2.xml",
         *(f"-D{name}={home}" for name in ("aether.storage.defaultRoot", "user.home", "java.io.tmpdir")),
         *options,
-        *("-cp", os.pathsep.join(map(str, [home / "classes", Path(NODE_JAR).resolve(), *libraries]))),
-        *(MAIN.stem, f"--config={home}/aether.toml"),
+        *("-cp", os.pathsep.join(map(str, [Path(NODE_JAR).resolve(), *libraries]))),
+        *("aetherinfra.lone.LoneNode", f"--config={home}/aether.toml"),
     ]
     environment = {
         "PATH": os.environ["PATH"],

@@ -1,11 +1,13 @@
+package aetherinfra.lone;
+
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.function.BooleanSupplier;
+import java.util.stream.Stream;
 import org.pragmatica.aether.config.AetherConfig;
-import org.pragmatica.aether.config.BackupConfig;
 import org.pragmatica.aether.config.ConfigLoader;
 import org.pragmatica.aether.environment.ClusterName;
 import org.pragmatica.aether.node.AetherNode;
@@ -26,35 +28,55 @@ import org.pragmatica.net.tcp.TlsConfig;
 import org.pragmatica.net.tcp.security.SelfSignedCertificateProvider;
 
 /**
- * Runs Aether 1.0.0-rc4 as a cluster of one, which starts much sooner than three nodes. It uses public classes only.
+ * Runs Aether as a cluster of one, for a worker or for `dev`. It uses public classes only.
  *
  * <p>Aether's own main class refuses fewer than three peers. A lone node commits writes, but never elects itself.
  * This class therefore assembles the node, and commits it as the leader.
  */
 public final class LoneNode {
-    private static final TimeSpan PATIENCE = TimeSpan.timeSpan(120).seconds();
+    /** The system property that lets a stream confirm a record with one copy. A worker's disk ends with it, so it never sets this. */
+    private static final String SINGLE_COPY = "aether-infra.single-copy";
+    private static final TimeSpan PATIENCE = TimeSpan.timeSpan(600).seconds();
 
     private LoneNode() {}
 
+    /** Needs the argument `--config=FILE`, and the variables NODE_ID, CLUSTER_PORT, MANAGEMENT_PORT and AETHER_CLUSTER_NAME. */
     public static void main(String[] arguments) {
         try {
-            Path file = Path.of(arguments[0].replaceFirst("^--config=", "")).toAbsolutePath();
+            Path file = findSettings(arguments);
             System.setProperty(AetherNode.CONFIG_PATH_PROPERTY, file.toString());
-            AetherNode node = AetherNode.aetherNode(configure(file)).expect("assemble the node");
+            AetherNodeConfig config = configure(file);
+            AetherNode.verifyWalBootable(config).expect("open the log of the streams");
+            AetherNode.verifyStreamSegmentsBootable(config).expect("open the segments of the streams");
+            AetherNode node = AetherNode.aetherNode(config).expect("assemble the node");
             Runtime.getRuntime().addShutdownHook(new Thread(() -> node.stop().await(TimeSpan.timeSpan(30).seconds())));
             node.start().await(PATIENCE).expect("start the node");
             lead(node);
-            confirmAlone(node);
+            if (Boolean.getBoolean(SINGLE_COPY)) {
+                confirmAlone(node);
+            }
             System.out.println("The lone node leads.");
             Thread.currentThread().join();
         } catch (Throwable error) {
-            error.printStackTrace();
+            System.err.println("aether-infra: the node cannot start: " + error);
             Runtime.getRuntime().halt(1);
         }
     }
 
+    private static Path findSettings(String[] arguments) {
+        var option = "--config=";
+        return Stream.of(arguments).filter(each -> each.startsWith(option)).findFirst()
+            .map(each -> Path.of(each.substring(option.length())).toAbsolutePath())
+            .orElseThrow(() -> new IllegalArgumentException("the argument --config=FILE is missing"));
+    }
+
     private static AetherNodeConfig configure(Path file) {
         AetherConfig settings = ConfigLoader.load(file).expect("read the settings");
+        if (settings.tlsEnabled()) {
+            throw new IllegalArgumentException("a lone node has no TLS on its HTTP ports, so it needs [cluster] tls = false");
+        }
+        settings.alerts().onPresent(alerts -> alerts.check().expect("check [alerts]"));
+        var name = ClusterName.clusterName(System.getenv("AETHER_CLUSTER_NAME")).expect("parse AETHER_CLUSTER_NAME");
         NodeId self = NodeId.nodeId(System.getenv("NODE_ID")).expect("parse NODE_ID");
         var address = NodeAddress.nodeAddress("127.0.0.1", port("CLUSTER_PORT")).expect("parse CLUSTER_PORT");
         // No other process knows this secret, so the node can neither join a cluster nor be joined.
@@ -67,7 +89,7 @@ public final class LoneNode {
         layers.withEnvironment("AETHER_");
         return AetherNodeConfig.builder()
             .self(self)
-            .coreNodes(List.of(NodeInfo.nodeInfo(self, address, Map.of(NodeInfo.LABEL_ROLE, "core"))))
+            .coreNodes(List.of(NodeInfo.nodeInfo(self, address, Map.of("role", "core"))))
             .managementPort(port("MANAGEMENT_PORT"))
             .sliceConfig(settings.slice())
             .artifactRepo(DHTConfig.FULL)
@@ -80,16 +102,17 @@ public final class LoneNode {
             .environment(Option.empty())
             .managementHttpProtocol(settings.cluster().ports().managementHttpProtocol())
             .storageConfig(settings.storage())
-            .backupConfig(Option.some(settings.backup()).filter(BackupConfig::enabled))
+            .backupConfig(Option.empty())
             .membership(Option.empty())
             .streaming(settings.streaming())
             .build()
-            .withClusterName(ClusterName.maybeClusterName(System.getenv("AETHER_CLUSTER_NAME")))
+            .withClusterName(Option.some(name))
+            .withStorageEncryption(settings.storageEncryption())
+            .withAlerts(settings.alerts())
             .withClusterSecret(Option.some(secret));
     }
 
     /** Writes the record that an election would have written. */
-    @SuppressWarnings({"unchecked", "rawtypes"})
     private static void lead(AetherNode node) throws InterruptedException {
         commit(node, new KVCommand.Put(LeaderKey.INSTANCE, LeaderValue.leaderValue(node.self(), 1)), node::isLeader);
     }
@@ -99,10 +122,10 @@ public final class LoneNode {
         var settings = new ClusterConfigValue(Option.some("[replication]\nconfirmation_factor = 1\n"),
             System.getenv("AETHER_CLUSTER_NAME"), "1.0.0", List.of(), 1, 1, "solo", 1, System.currentTimeMillis());
         var key = AetherKey.ClusterConfigKey.CURRENT;
-        commit(node, new KVCommand.Put<>(key, settings), () -> node.kvStore().get(key).isPresent());
+        commit(node, new KVCommand.Put(key, settings), () -> node.kvStore().get(key).isPresent());
     }
 
-    private static void commit(AetherNode node, KVCommand<AetherKey> command, BooleanSupplier isDone) throws InterruptedException {
+    private static void commit(AetherNode node, KVCommand command, BooleanSupplier isDone) throws InterruptedException {
         long deadline = System.nanoTime() + PATIENCE.nanos();
         while (!isDone.getAsBoolean()) {
             if (System.nanoTime() > deadline) {
