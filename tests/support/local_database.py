@@ -27,6 +27,15 @@ def create_certificate(directory: Path, name: str, issuer: Path | None = None) -
     return path
 
 
+def copy_jdbc_driver(directory: Path) -> Path:
+    """Download the driver that the patched image gets."""
+    pom = Path(__file__).parents[2] / "images/node-image/pom.xml"
+    goal = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies"
+    options = ["-DincludeGroupIds=org.postgresql", f"-DoutputDirectory={directory}"]
+    subprocess.run(["mvn", "--batch-mode", "--quiet", "--file", pom, goal, *options], check=True, timeout=500)
+    return next(directory.glob("postgresql-*.jar"))
+
+
 @frozen
 class Database:
     """It offers TLS, and asks only a user named `with_password` for a password."""

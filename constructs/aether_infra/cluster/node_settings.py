@@ -54,7 +54,7 @@ def render_settings_file(
     # The table `[cloud]` would make the node provision VMs itself.
     tables = merge_settings(defaults, {name: settings[name] for name in settings if name != "cloud"}, fixed)
     if "database" in tables:
-        tables["database"] = _move_certificates(tables["database"])
+        tables["database"] = move_certificates(tables["database"])
     return tomli_w.dumps(tables)
 
 
@@ -66,10 +66,10 @@ def merge_settings(*layers: Mapping[str, Mapping[str, Any]]) -> dict[str, dict[s
     }
 
 
-def _move_certificates(datasource: Mapping[str, Any]) -> dict[str, Any]:
+def move_certificates(datasource: Mapping[str, Any]) -> dict[str, Any]:
     """Put the CA of each datasource among its `properties`, because Aether drops a key that it does not know."""
     table = {
-        name: _move_certificates(value) if isinstance(value, Mapping) and name != "properties" else value
+        name: move_certificates(value) if isinstance(value, Mapping) and name != "properties" else value
         for name, value in datasource.items()
     }
     properties = table.get("properties", {})

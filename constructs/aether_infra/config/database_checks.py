@@ -1,6 +1,6 @@
 """Rejects the datasources that would connect without the TLS that they ask for, or to another database than they name.
 
-The nodes apply the same rules for TLS to a URL from a secret: see `bundle/java/service/Tls.java`.
+The nodes apply the same rules for TLS to a URL from a secret: see `runtime/node/database/Tls.java`.
 """
 
 import re
@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from typing import Final
 
 from aether_infra.cluster.node_settings import CA_KEY
-from aether_infra.config.access_checks import explain_missing_repairs
 from aether_infra.config.cluster_facts import ClusterFacts
 from aether_infra.config.datasources import HINT, LOOPBACK, UNKNOWN, Datasource, list_datasources
 from aether_infra.config.problems import join_words, show
@@ -22,17 +21,17 @@ CHOICES: Final = (
     f"add ?sslmode=verify-full and the key {CA_KEY} to verify the server, ?sslmode=require to only encrypt, "
     "or ?sslmode=disable for plain text"
 )
-NEEDS_REPAIRS: Final = "without the repairs of Aether 1.0.0-alpha"
+NEEDS_REPAIRS: Final = "without the repairs of Aether"
 
 
 def find_database_errors(facts: ClusterFacts) -> Iterator[Problem]:
     """Yield the unsafe settings of each datasource."""
-    has_repairs = facts.cluster.has_repairs
+    has_repairs = facts.cluster.repairs
     for source in list_datasources(facts.cluster):
         is_ours = source.path == "database" and facts.database_connections is not None
         if is_ours and not has_repairs and source.table.keys() & {"async_url", CA_KEY}:
             # The user has not written these keys, and RDS accepts no plain text.
-            reason = explain_missing_repairs(facts.cluster.release, repairs=facts.cluster.repairs)
+            reason = "needs the repairs of Aether, which `repairs` turns off: remove one of the two"
             yield Problem(facts.path("database"), f"connects with verified TLS, which {reason}")
             continue
         if "async_url" in source.table:

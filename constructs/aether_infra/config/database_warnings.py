@@ -45,7 +45,7 @@ def find_database_warnings(facts: ClusterFacts) -> Iterator[Problem]:
             surge = cluster.max_nodes - cluster.core_nodes if facts.compute == "fargate" else 0
             yield from _check_connections(source, cluster.max_nodes, surge, known)
         if "async_url" in source.table:
-            ignored = IGNORED_BY_ASYNC if cluster.has_repairs else IGNORED_WITHOUT_REPAIRS
+            ignored = IGNORED_BY_ASYNC if cluster.repairs else IGNORED_WITHOUT_REPAIRS
             yield from _find_ignored(source, (), ignored, "the driver of async_url")
         else:
             yield from _check_jdbc(source, facts.image)

@@ -5,7 +5,7 @@ from typing import Final
 import tomli_w
 
 from aether_infra.cluster.cluster import AetherCluster, configured_variables
-from aether_infra.cluster.node_settings import APPLICATIONS_PATH, merge_settings
+from aether_infra.cluster.node_settings import APPLICATIONS_PATH, merge_settings, move_certificates
 from aether_infra.cluster.ports import HealthCheck
 
 SPLIT_TIMEOUT: Final = "90s"
@@ -62,6 +62,8 @@ def render_settings(cluster: AetherCluster) -> str:
     tables = merge_settings(defaults, cluster.settings, fixed)
     # This provider admits the slots' processes. Any other one would make the leader create VMs itself.
     tables["cloud"] = {"provider": "slots"}
+    if "database" in tables:
+        tables["database"] = move_certificates(tables["database"])
     return tomli_w.dumps(tables)
 
 

@@ -2,6 +2,7 @@ package aetherinfra.repairs;
 
 import java.lang.classfile.ClassModel;
 import java.lang.classfile.CodeElement;
+import java.lang.classfile.CodeModel;
 import java.lang.classfile.instruction.FieldInstruction;
 import java.lang.classfile.instruction.InvokeInstruction;
 import java.lang.constant.ConstantDescs;
@@ -10,6 +11,7 @@ import java.lang.invoke.MethodHandles;
 import java.lang.invoke.MethodHandles.Lookup;
 import java.lang.invoke.MethodType;
 import java.lang.invoke.VarHandle;
+import java.util.List;
 
 /// Finds at the start the errors that the JVM would report only when it first runs an instruction.
 ///
@@ -27,7 +29,7 @@ public final class Linker {
     static void link(Class<?> hooks, ClassModel model) throws ReflectiveOperationException {
         var lookup = MethodHandles.privateLookupIn(hooks, MethodHandles.lookup());
         for (var method : model.methods()) {
-            for (var element : method.code().orElseThrow()) {
+            for (var element : method.code().map(CodeModel::elementList).orElse(List.of())) {
                 resolve(lookup, element);
             }
         }

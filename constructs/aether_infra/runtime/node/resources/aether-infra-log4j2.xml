@@ -26,5 +26,7 @@
         </Logger>
         <!-- This class prints every setting that is changed at run time, with its value, and each of our test writes. -->
         <Logger name="org.pragmatica.aether.api.DynamicConfigManager" level="warn"/>
+        <!-- This class prints the host of a datasource, which it can confuse with a part of the password in the URL. -->
+        <Logger name="org.pragmatica.aether.resource.db.DatasourceConnectionProviderInstance" level="warn"/>
     </Loggers>
 </Configuration>
