@@ -3,6 +3,7 @@
 import json
 import tomllib
 from base64 import b64encode
+from operator import attrgetter
 from random import Random
 
 import pytest
@@ -14,6 +15,7 @@ from aether_infra.clouds import load_config_text
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.config.datasources import Datasource
 from aether_infra.errors import ConfigError
+from aether_infra.runtime.launch import render_settings
 from configs import BASIC_EXAMPLES, CONFIGS
 
 CA = """\
@@ -28,6 +30,7 @@ AQH/MAoGCCqGSM49BAMCA0gAMEUCIQC3ojpgS++ro4abNhL8Lvrt30s05oZvWGZF
 XGNnT3ag2wIgQvMQTryK15/oixaU4qi96Xbo/OaYUqxsI/aaMN6sat4=
 -----END CERTIFICATE-----
 """
+RC4_IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-rc4"
 URL = "postgresql://db/shop"
 VERIFIED = {"async_url": f"{URL}?sslmode=verify-full", "ca_certificates": CA}
 REQUIRED = {"async_url": f"{URL}?sslmode=require"}
@@ -121,6 +124,24 @@ def test_without_the_repairs_only_jdbc_has_tls(unsafe):
     assert list_errors(PLAIN, repairs=False) == list_errors(JDBC, repairs=False) == []
 
 
+@pytest.mark.parametrize(
+    "remedy",
+    [
+        JDBC,
+        {"jdbc_url": f"jdbc:{URL}?sslmode=disable"},
+        {"jdbc_url": f"jdbc:{URL}", "ca_certificates": CA},
+        {"jdbc_url": "${env:SECRET}"},
+        {"jdbc_url": "jdbc:postgresql://localhost/shop"},
+        {"jdbc_url": "jdbc:mysql://db/shop"},
+        VERIFIED,
+    ],
+)
+def test_on_rc4_a_jdbc_url_needs_an_sslmode_too(remedy):
+    [found] = list_errors({"jdbc_url": f"jdbc:{URL}"}, image=RC4_IMAGE)
+    assert found.startswith("database.jdbc_url: has no sslmode")
+    assert list_errors(remedy, image=RC4_IMAGE) == []
+
+
 def test_a_deployed_cluster_with_an_old_url_can_still_be_operated():
     text = tomli_w.dumps({"cloud": CLOUD, "database": {"async_url": URL}})
     assert load_config_text(text, safeguards=False).settings["database"]["async_url"] == URL
@@ -141,9 +162,10 @@ def test_parameters_are_read_whatever_the_password(password, parameters):
     assert Datasource("database", {"async_url": url}, {}).read_parameters("async_url") == parameters
 
 
-def test_each_datasource_passes_its_ca_to_the_repairs():
+@pytest.mark.parametrize("render", [attrgetter("settings_file"), render_settings], ids=["alpha", "rc4"])
+def test_each_datasource_passes_its_ca_to_the_repairs(render):
     tables = {"database": {**VERIFIED, "audit": JDBC | {"ca_certificates": "${env:CA}"}}}
-    database = tomllib.loads(AetherCluster(name="shop", settings=tables).settings_file)["database"]
+    database = tomllib.loads(render(AetherCluster(name="shop", settings=tables)))["database"]
     assert database["properties"] == {"ca_certificates": CA}
     assert database["audit"] == JDBC | {"properties": {"ca_certificates": "${env:CA}"}}
     assert tables["database"]["ca_certificates"] == CA

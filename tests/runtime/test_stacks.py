@@ -83,7 +83,9 @@ def test_a_construct_rejects_nodes_that_cannot_form_a_cluster(cloud, class_name,
         stack.add_cluster("orders", **{"image": IMAGE, "max_nodes": None, **arguments})
 
 
-@pytest.mark.parametrize("options", ["--cloud aws", "--staging", "--cloud kubernetes --single-host"])
+@pytest.mark.parametrize(
+    "options", ["--cloud aws", "--staging --database", "--cloud kubernetes --single-host"]
+)
 def test_init_writes_a_valid_file(options, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     assert run(["init", "--yes", "--image", IMAGE, *options.split()]) == 0
@@ -91,13 +93,8 @@ def test_init_writes_a_valid_file(options, tmp_path, monkeypatch, capsys):
     assert "warning: cloud.image" not in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(
-    ("option", "cause"), [("--demo", "omit --demo"), ("--database", "cloud.aws.database")]
-)
-def test_init_names_the_option_that_cannot_work(option, cause, tmp_path, monkeypatch, capsys):
+def test_init_names_the_option_that_cannot_work(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
-    assert run(["init", "--cloud", "aws", "--yes", "--image", IMAGE, option]) == 2
-    error = capsys.readouterr().err
-    assert cause in error
-    assert "sslmode" not in error
+    assert run(["init", "--cloud", "aws", "--yes", "--image", IMAGE, "--demo"]) == 2
+    assert "omit --demo" in capsys.readouterr().err
     assert not [*Path().iterdir()]

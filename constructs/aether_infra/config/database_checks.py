@@ -46,6 +46,16 @@ def find_database_errors(facts: ClusterFacts) -> Iterator[Problem]:
         yield from _check_address(source)
 
 
+def find_missing_jdbc_modes(facts: ClusterFacts) -> Iterator[Problem]:
+    """Yield each `jdbc_url` that leaves its TLS to the default, with which the nodes trust only public CAs."""
+    for source in list_datasources(facts.cluster):
+        url = source.read("jdbc_url")
+        is_remote = re.match("jdbc:postgresql://[^/]", url) and not LOOPBACK.fullmatch(url)
+        has_choice = CA_KEY in source.table or source.read_parameters("jdbc_url").keys() & ASYNC_PARAMETERS
+        if facts.cluster.repairs and is_remote and not (has_choice or source.may_hide_parameters("jdbc_url")):
+            yield Problem(f"{source.path}.jdbc_url", "has no sslmode", CHOICES)
+
+
 def _names_loopback(source: Datasource) -> bool:
     return bool(LOOPBACK.fullmatch(source.read("host") or source.read("async_url")))
 

@@ -17,7 +17,7 @@ from aether_infra.cluster.tokens import contains_token
 from aether_infra.config.access_checks import explain_missing_repairs
 from aether_infra.config.authentication import find_authentication_errors
 from aether_infra.config.cluster_facts import ClusterFacts
-from aether_infra.config.database_checks import find_database_errors
+from aether_infra.config.database_checks import find_database_errors, find_missing_jdbc_modes
 from aether_infra.config.keys import rules_of, safeguard
 from aether_infra.config.problems import find_secrets, join_words
 from aether_infra.config.reachability import ACCEPT_PLAIN_HTTP, advise_tunnel
@@ -39,6 +39,7 @@ def find_unsafe_settings(facts: ClusterFacts) -> Iterator[Problem]:
     yield from find_database_errors(facts)
     if facts.cluster.release.dialect != ALPHA:
         yield from find_setting_errors(facts.cluster)
+        yield from find_missing_jdbc_modes(facts)
 
 
 @safeguard

@@ -3,7 +3,7 @@
 It needs Debian's PostgreSQL, openssl and Maven.
 """
 
-# ruff: noqa: S311, S608 - seeded test data
+# ruff: noqa: S106, S311, S608 - test data
 
 import os
 import signal

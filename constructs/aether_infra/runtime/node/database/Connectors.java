@@ -7,6 +7,7 @@ import org.pragmatica.aether.resource.db.PgSqlConnector;
 import org.pragmatica.aether.resource.db.SqlConnector;
 import org.pragmatica.aether.slice.PgNotificationSubscriber;
 import org.pragmatica.aether.slice.ProvisioningContext;
+import org.pragmatica.aether.slice.ResourceCapacityExhausted;
 import org.pragmatica.config.ConfigService;
 import org.pragmatica.lang.Option;
 import org.pragmatica.lang.Promise;
@@ -44,6 +45,9 @@ public class Connectors implements ResourceFactory<SqlConnector, DatabaseConnect
         }
     }
 
+    /// After any other error on one node, the leader would never again start the slice on any node.
+    private record Unavailable(String message) implements ResourceCapacityExhausted {}
+
     @Override
     public Class<?> resourceType() {
         return SqlConnector.class;
@@ -70,15 +74,14 @@ public class Connectors implements ResourceFactory<SqlConnector, DatabaseConnect
     public Promise<SqlConnector> provision(DatabaseConnectorConfig config, ProvisioningContext context) {
         return Promise.promise(() -> {
             var datasource = Datasource.share(config);
-            return Failures.catching("", () -> {
-                try {
-                    datasource.borrow().close();
-                } catch (Throwable error) {
-                    datasource.release();
-                    throw error;
-                }
+            Result<SqlConnector> connector = Failures.catching("", () -> {
+                datasource.borrow().close();
                 return Result.success(new PooledConnector(datasource));
             });
+            if (connector.isFailure()) {
+                datasource.release();
+            }
+            return connector.mapError(cause -> new Unavailable(cause.message()));
         });
     }
 
