@@ -111,22 +111,12 @@ def test_no_other_argument_can_set_the_variables(argument: str, variable: str) -
 
 @pytest.mark.further
 @pytest.mark.parametrize("name", LISTS)
-@pytest.mark.parametrize(
-    ("cause", "message", "remedy"),
-    [
-        ({"repairs": False}, "which `repairs` turns off: remove one of the two", {"repairs": None}),
-        (
-            {"image": IMAGE.replace("alpha", "rc4")},
-            "run 1.0-rc4: .* or use Aether 1.0.0-alpha",
-            {"image": IMAGE},
-        ),
-    ],
-)
-def test_needs_the_repairs(name: str, cause: dict[str, Any], message: str, remedy: dict[str, Any]) -> None:
-    arguments = {name: LISTS[name], "max_nodes": None, **cause}
-    with pytest.raises(ValueError, match=f"{name} needs the repairs.*{message}"):
+@pytest.mark.parametrize("image", [IMAGE, IMAGE.replace("alpha", "rc4")], ids=["alpha", "rc4"])
+def test_needs_the_repairs(name: str, image: str) -> None:
+    arguments = {name: LISTS[name], "max_nodes": None, "image": image, "repairs": False}
+    with pytest.raises(ValueError, match=f"{name} needs the repairs.*which `repairs` turns off: remove one"):
         add_workload(**arguments)
-    assert read_variables(add_workload(**arguments | remedy).cluster)
+    assert read_variables(add_workload(**arguments | {"repairs": None}).cluster)
     assert not read_variables(add_workload(**arguments | {name: None}).cluster)
 
 

@@ -10,6 +10,8 @@ from typing import Final
 from attrs import frozen
 
 PUBLIC: Final = "public"
+UNSPECIFIED: Final = "unspecified"
+"""The policy of a route whose `routes.toml` names none. It needs credentials."""
 ROLE: Final = "role:"
 PARAMETER: Final = "{}"
 """Stands for any segment that has a parameter."""
@@ -23,7 +25,7 @@ class DeclaredRoute:
     template: str
     """The path, such as `/items/{id:Long}`."""
     policy: str
-    """`public`, `authenticated` or `role:NAME`; empty if the JAR does not say."""
+    """`public`, `authenticated`, `unspecified` or `role:NAME`; empty if the JAR does not say."""
     slice: str
     """The slice's coordinates, without the version."""
     handler: str = ""

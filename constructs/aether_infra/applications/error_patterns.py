@@ -1,7 +1,7 @@
 """Give the nodes a slice's table `[errors]`, so that it also matches the errors of the slices that it calls.
 
 Aether's build applies the table to the types in the slice's own package, and does not pack `routes.toml`. Only Maven's
-plain JAR has that file. `bundle/java/web/SliceErrors.java` reads the result.
+plain JAR has that file. `SliceErrors.java` on the nodes reads the result.
 
 Source: RouteConfigLoader.java and ErrorTypeMatcher.java in https://github.com/pragmaticalabs/pragmatica (1.0.0-alpha).
 """
@@ -19,6 +19,7 @@ from attrs import evolve
 from aether_infra.applications.jars import ZIP_ERRORS, Slice, read_class
 from aether_infra.applications.packing import UNIX
 from aether_infra.messages.progress import report
+from aether_infra.runtime.builds import ENVELOPE_VERSIONS
 
 FILES: Final = ("routes.toml", "routes-base.toml")
 """Settings in the first file override those in the second."""
@@ -38,7 +39,7 @@ def add_error_patterns(jar: Slice) -> Slice:
             f"note: [errors] of {jar.name} does not apply to the slices that it calls, "
             "because Maven's plain JAR, which has its routes.toml, is not in the same directory"
         )
-    rules = "".join(f"{status} {names}\n" for status, names in _list_rules(tables or []))
+    rules = "".join(f"{status} {names}\n" for status, names in _list_rules(tables or [], jar.envelope))
     if not rules:
         return jar
     stream = io.BytesIO(jar.content)
@@ -60,7 +61,7 @@ def _read_tables(jar: Slice, router: str) -> list[Any] | None:
     return None
 
 
-def _list_rules(tables: Sequence[Any]) -> Iterator[tuple[str, str]]:
+def _list_rules(tables: Sequence[Any], envelope: int | None) -> Iterator[tuple[str, str]]:
     """Yield each status with a regex, explicit names first. Like Aether, this ignores invalid entries."""
     valid = [table for table in tables if isinstance(table, Mapping)]
     for explicit in (table["explicit"] for table in valid if isinstance(table.get("explicit"), Mapping)):
@@ -69,7 +70,9 @@ def _list_rules(tables: Sequence[Any]) -> Iterator[tuple[str, str]]:
                 yield str(status), re.escape(name)
     for key, patterns in (entry for table in valid for entry in table.items()):
         status = key.removeprefix("HTTP_")
-        if status != key and STATUS.fullmatch(status) and isinstance(patterns, list):
+        # The SDK of 1.0.0-rc4 also accepts a status without that prefix.
+        is_known = status != key or envelope in ENVELOPE_VERSIONS
+        if is_known and STATUS.fullmatch(status) and isinstance(patterns, list):
             for pattern in patterns:
                 # Only a star at either end is a wildcard.
                 if re.fullmatch(r"\*|\*?[\w$]+\*?", str(pattern)):

@@ -1,6 +1,7 @@
 """The errors and warnings about `public_routes` and `cors_origins` that files and constructs share."""
 
 from collections.abc import Iterator, Sequence
+from typing import Final
 
 from aether_infra.cluster.access_lists import PUBLIC_ROUTES, AccessList
 from aether_infra.cluster.aether_versions import DEFAULT_RELEASE, DEFAULT_VERSION, Release
@@ -10,6 +11,8 @@ from aether_infra.config.cluster_facts import ClusterFacts
 from aether_infra.config.problems import show
 from aether_infra.errors import Problem
 from aether_infra.messages.wording import KeyName, Text
+
+LACKS_REPAIRS: Final = "needs the repairs of Aether, which `repairs` turns off: remove one of the two"
 
 
 def access_list(rules: AccessList) -> Check:
@@ -30,7 +33,7 @@ def explain_missing_repairs(release: Release, *, repairs: bool) -> str:
         needed = f"Aether {DEFAULT_VERSION}"
         return f"needs the repairs of {needed}, but the nodes run {release.name}: remove it, or use {needed}"
     if not repairs:
-        return "needs the repairs of Aether, which `repairs` turns off: remove one of the two"
+        return LACKS_REPAIRS
     return ""
 
 

@@ -10,7 +10,7 @@ from typing import Final
 
 from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.tokens import contains_token
-from aether_infra.config.access_checks import explain_missing_repairs
+from aether_infra.config.access_checks import LACKS_REPAIRS
 from aether_infra.config.cluster_facts import (
     APPLICATION_MODE,
     ClusterFacts,
@@ -104,12 +104,11 @@ def _check_claims(facts: ClusterFacts) -> Iterator[Problem]:
         if not str(read_setting(cluster.settings, f"{TABLE}.{name}") or "").strip():
             message = f'is required with security_mode = "jwt", or the nodes would accept the tokens {tokens}'
             yield Problem(f"{TABLE}.{name}", message, hint)
-    reason = explain_missing_repairs(cluster.release, repairs=cluster.repairs)
     if (claim := read_setting(cluster.settings, f"{TABLE}.audience_claim")) is not None:
         if not (isinstance(claim, str) and claim.strip()):
             yield Problem(f"{TABLE}.audience_claim", 'must be the name of a claim, such as "client_id"')
-        elif reason:
-            yield Problem(f"{TABLE}.audience_claim", reason)
+        elif not cluster.repairs:
+            yield Problem(f"{TABLE}.audience_claim", LACKS_REPAIRS)
 
 
 def find_unused_token_keys(facts: ClusterFacts) -> Iterator[Problem]:

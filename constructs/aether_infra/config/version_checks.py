@@ -17,7 +17,7 @@ from aether_infra.cluster.aether_versions import (
 )
 from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.saturation import advise_scaling
-from aether_infra.config.access_checks import explain_missing_repairs
+from aether_infra.config.access_checks import LACKS_REPAIRS
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.keys import for_constructs, rule, safeguard
 from aether_infra.config.problems import show
@@ -92,5 +92,5 @@ def _check_access_lists(config: AetherConfig) -> Iterator[Problem]:
     cloud = config.cloud
     # An invalid list counts too, so that one run reports both problems.
     for path in filter(config.raw_value, (f"cloud.{each.name}" for each in ACCESS_LISTS)):
-        if reason := explain_missing_repairs(config.release, repairs=cloud.repairs):
-            yield Problem(path, reason)
+        if not cloud.repairs:
+            yield Problem(path, LACKS_REPAIRS)

@@ -6,7 +6,7 @@ Another node forwards them, and responds with status 503 while there is no leade
 
 from typing import Final
 
-from aether_infra.cluster.dialects import Dialect, Routes
+from aether_infra.cluster.dialects import Bug, Dialect, Routes
 
 PREFIX: Final = "/api/v1"
 LIVENESS: Final = "/health/live"
@@ -35,4 +35,5 @@ DIALECT: Final = Dialect(
     drained_states=("DRAINING",),
     error_field="detail",
     write_once=True,
+    bugs=frozenset({Bug.BINDS_BY_POSITION, Bug.SHARES_ROUTES}),
 )

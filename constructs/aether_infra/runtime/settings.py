@@ -29,6 +29,7 @@ REJECTED_SETTINGS: Final = {
     ),
 }
 """The message and the hint for each key or table."""
+HTTP_1: Final = ("h1", "http1", "http/1.1")
 BACKUP_VARIABLE: Final = "AETHER_BACKUP_ENABLED"
 
 
@@ -37,6 +38,9 @@ def find_setting_errors(cluster: AetherCluster) -> Iterator[Problem]:
     for names, (message, hint) in REJECTED_SETTINGS.items():
         if _has_setting(cluster, names):
             yield Problem(".".join(names), message, hint)
+    if str(cluster.settings.get("app-http", {}).get("protocol", "h1")).strip().lower() not in HTTP_1:
+        message = "must be HTTP/1.1, because the repairs check no request that arrives over HTTP/3"
+        yield Problem("app-http.protocol", message, "remove it")
     if BACKUP_VARIABLE in cluster.variables:
         yield Problem(f"cloud.environment.{BACKUP_VARIABLE}", *NO_BACKUP)
 

@@ -7,7 +7,7 @@ https://github.com/pragmaticalabs/pragmatica (1.0.0-alpha).
 import io
 import re
 import zipfile
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
 
@@ -15,6 +15,7 @@ from attrs import frozen
 
 from aether_infra.applications.bug_checks.bytecode import (
     CONSTRUCTOR,
+    ClassFile,
     ConstantPool,
     DamagedClassError,
     Reference,
@@ -88,7 +89,7 @@ def list_handlers(class_file: bytes) -> dict[str, GeneratedHandler]:
             continue
         if not isinstance(argument, str):
             if argument.owner == router.name and call.member.startswith("to:"):
-                constructor = _find_constructor(router.methods.get(argument.member, ()))
+                constructor = _find_constructor(router, argument.member)
         elif call.owner == QUERY_PARAMETER:
             query.append(argument)
         elif call.member.startswith("named:"):
@@ -98,8 +99,11 @@ def list_handlers(class_file: bytes) -> dict[str, GeneratedHandler]:
     return handlers
 
 
-def _find_constructor(uses: Iterable[Reference | str]) -> Reference | None:
-    references = (each for each in uses if isinstance(each, Reference))
+def _find_constructor(router: ClassFile, handler: str) -> Reference | None:
+    """The SDK of 1.0.0-rc4 calls the constructor in a lambda inside the handler's lambda."""
+    references = [each for each in router.methods.get(handler, ()) if isinstance(each, Reference)]
+    inner = [router.methods.get(each.member, ()) for each in references if each.owner == router.name]
+    references += [each for uses in inner for each in uses if isinstance(each, Reference)]
     return next((each for each in references if each.member.startswith(CONSTRUCTOR)), None)
 
 

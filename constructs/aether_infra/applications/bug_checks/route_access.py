@@ -10,10 +10,10 @@ from typing import Final
 
 from attrs import frozen
 
-from aether_infra.applications.declared_routes import PUBLIC, DeclaredRoute
+from aether_infra.applications.declared_routes import PUBLIC, UNSPECIFIED, DeclaredRoute
 from aether_infra.applications.responses import read_settings
-from aether_infra.cluster.dialects import Bug
-from aether_infra.cluster.public_routes import VARIABLE, PublicRoute, parse_entries
+from aether_infra.cluster.dialects import ALPHA
+from aether_infra.cluster.public_routes import ANY, VARIABLE, PublicRoute, parse_entries
 from aether_infra.errors import CommandError
 from aether_infra.remote.management_api import ManagementApi
 
@@ -21,6 +21,8 @@ MODE_KEY: Final = "app-http.security_mode"
 JWKS_KEY: Final = "app-http.jwks_url"
 LIST_KEY: Final = VARIABLE.removeprefix("AETHER_").lower().replace("_", ".")
 """A node lists its environment variables among its settings (EnvironmentConfigSource.java)."""
+ENFORCED_KEY: Final = "infra.public.enforced"
+"""Set by `runtime/node/web/PublicRoutes.java`."""
 
 
 class Callers(StrEnum):
@@ -83,6 +85,13 @@ class AccessRules:
             return Access(Callers.ANYONE, "anyone")
         return Access(Callers.AUTHENTICATED, self._any_credential)
 
+    def is_listed_in_vain(self, route: DeclaredRoute) -> bool:
+        """Whether `public_routes` means a route that stays closed. A prefix may cover closed routes on purpose."""
+        entries = [each for each in self.public_routes if each.covers(route.method, route.template)]
+        if route.policy == UNSPECIFIED:
+            return bool(entries)
+        return route.policy not in {"", PUBLIC} and any(ANY not in each.segments for each in entries)
+
 
 def _find_unchecked_access(route: DeclaredRoute) -> Access:
     if route.policy == PUBLIC:
@@ -92,9 +101,11 @@ def _find_unchecked_access(route: DeclaredRoute) -> Access:
 
 def read_access_rules(api: ManagementApi) -> AccessRules:
     """Read the settings with which the connected node has started. Raises an AetherInfraError if they are unknown."""
-    if not api.dialect.has(Bug.PROTECTS_PUBLIC_ROUTES):
-        raise CommandError(f"the rules of Aether {api.dialect.name} are not known")
     settings = read_settings(api)
+    if api.dialect is not ALPHA and ENFORCED_KEY not in settings:
+        raise CommandError(
+            "the nodes lack the repairs, so anyone can call each route that is declared `public`"
+        )
     with api.expecting("dynamic configuration"):
         _check_not_overridden(api.fetch(api.routes.config_overrides).keys())
     try:

@@ -67,6 +67,12 @@ def report_access(routes: Sequence[ListedRoute], rules: AccessRules) -> None:
         report(
             f"note: a route that is declared `public` needs {rules.credential} unless cloud.public_routes lists it"
         )
+    for route in (each.declared for each in routes if each.declared):
+        if rules.is_listed_in_vain(route):
+            report(
+                f"warning: {route} stays closed although cloud.public_routes lists it, "
+                "because its routes.toml does not declare it `public`"
+            )
     if any(each.access == UNKNOWN_ACCESS for each in routes):
         report("warning: cannot tell who can call a route whose JAR cannot be read, or has no policy for it")
 
