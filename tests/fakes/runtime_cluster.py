@@ -99,6 +99,8 @@ class State:
     failures: dict[str, str] = field(default_factory=dict)
     targets: dict[str, Target] = field(default_factory=dict)
     events: list[dict[str, Any]] = field(default_factory=list)
+    migrations: list[dict[str, Any]] = field(default_factory=list)
+    """The entries of the schema status (SchemaRoutes.java). The fake runs no script, so a test sets them."""
 
     @property
     def live_voters(self) -> list[str]:
@@ -231,7 +233,7 @@ class RuntimeCluster:
         return [{"nodeId": each, "state": "READY", "updatedAt": 0} for each in self.state.started_at]
 
     def _schemas(self, _: bytes) -> Any:
-        return {}
+        return {"datasources": self.state.migrations} if self.state.migrations else {}
 
     def _settings(self, _: bytes) -> Any:
         return self.settings | self.state.overrides

@@ -4,7 +4,7 @@ import json
 import re
 from collections.abc import Collection, Mapping
 from http import HTTPStatus
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, Self
 
 from attrs import frozen
 
@@ -33,6 +33,14 @@ class Migration(NamedTuple):
 
     status: str
     last_script: str
+    cause: str
+    """Why they have failed; empty if only the leader's log has the cause."""
+
+    @classmethod
+    def parse(cls, datasource: Mapping[str, str]) -> Self:
+        """Read an entry of the schema status. The repairs append the cause to the script (`migrations/Runs.java`)."""
+        script, _, cause = datasource.get("lastMigration", "").partition("\n")
+        return cls(datasource["status"], script, " ".join(cause.split()))
 
 
 @frozen
@@ -111,7 +119,7 @@ def read_migrations(api: ManagementApi) -> dict[str, Migration]:
     """The migrations by datasource."""
     with api.expecting("schema status"):
         return {
-            each["datasource"]: Migration(each["status"], each.get("lastMigration", ""))
+            each["datasource"]: Migration.parse(each)
             for each in api.fetch(api.routes.schema_status).get("datasources", [])
         }
 
@@ -123,6 +131,8 @@ def check_migrations(api: ManagementApi, datasources: Collection[str]) -> str:
     for datasource, migration in read_migrations(api).items():
         if datasource not in datasources or migration.status == "COMPLETED":
             continue
+        if migration.status == "FAILED" and migration.cause:
+            raise CommandError(f"the migrations of [{datasource}] failed: {migration.cause}")
         if migration.status == "FAILED":
             raise CommandError(
                 f"the migrations of [{datasource}] up to {migration.last_script} failed. The leader's log has "

@@ -309,9 +309,10 @@ def _node_problems(nodes: Membership) -> Iterator[str]:
 
 
 def _storage_problems(api: ManagementApi, state: SharedState, nodes: Membership) -> Iterator[str]:
-    for datasource, (status, script) in responses.read_migrations(api).items():
+    for datasource, (status, script, cause) in responses.read_migrations(api).items():
         if status != "COMPLETED":
-            yield f"the migrations of [{datasource}] up to {script} are {status}"
+            problem = f"the migrations of [{datasource}] up to {script} are {status}"
+            yield f"{problem}: {cause}" if cause else problem
     for node, each in sorted(state.reports.items()):
         if node in nodes.connected and each.problem and DATA_HUNG not in state.problems.get(node, ()):
             yield f"{node} cannot save the applications: {each.problem}"

@@ -35,5 +35,5 @@ DIALECT: Final = Dialect(
     drained_states=("DRAINING",),
     error_field="detail",
     write_once=True,
-    bugs=frozenset({Bug.BINDS_BY_POSITION, Bug.SHARES_ROUTES}),
+    bugs=frozenset({Bug.BINDS_BY_POSITION, Bug.SHARES_ROUTES, Bug.MISRECORDS_MIGRATIONS}),
 )

@@ -146,6 +146,17 @@ final class Aether {
         http.send("DELETE", API + "/blueprints/" + id, "", Timeouts.WRITE);
     }
 
+    /** The blueprint whose migrations have failed, for each such datasource. */
+    Map<String, String> failedMigrations() throws IOException {
+        return get(API + "/schema/status").get("datasources").items()
+                .filter(each -> each.get("status").text().equals("FAILED"))
+                .collect(Collectors.toMap(each -> each.get("datasource").text(), each -> each.get("owningBlueprint").text()));
+    }
+
+    void retryMigrations(String datasource) throws IOException {
+        post("/schema/retry/" + datasource, Map.of());
+    }
+
     void scaleSlice(String slice, int instances) throws IOException {
         post("/scale", Map.of("artifact", slice, "instances", instances));
     }

@@ -11,6 +11,7 @@ final class Leader {
     private final Map<Plan.Step, Clock> planned = new HashMap<>();
     private final Map<Plan.Step, Clock> attempted = new HashMap<>();
     private final Map<Plan.Step, String> errors = new HashMap<>();
+    private final Clock migrationsChecked = new Clock();
 
     Leader(Aether aether, Store store) {
         this.aether = aether;
@@ -34,7 +35,24 @@ final class Leader {
             Log.line("observed: " + now);
             aether.resize(seats, chosen);
         }
+        if (migrationsChecked.seconds() >= Timeouts.RETRY) {
+            migrationsChecked.reset();
+            retryMigrations(plan);
+        }
         return hasConverged;
+    }
+
+    /**
+     * Aether starts no instance of an application whose migrations have failed. Those of a recorded application have succeeded
+     * before, so they fail only for a cause outside the scripts, such as an outage of the database while the nodes restart.
+     */
+    private void retryMigrations(Plan plan) throws IOException {
+        for (var failure : aether.failedMigrations().entrySet()) {
+            if (plan.record().current().containsKey(failure.getValue())) {
+                Log.line("repeating the failed migrations of [" + failure.getKey() + "]");
+                aether.retryMigrations(failure.getKey());
+            }
+        }
     }
 
     private boolean converge(SharedKeys keys, Plan plan) throws IOException {
