@@ -39,11 +39,16 @@ def set_result(cluster, status, text="V1__a.sql"):
     cluster.state.migrations = [{"datasource": "database", "status": status, "lastMigration": text}]
 
 
-def test_a_release_waits_for_its_migrations(cluster, deploy):
-    set_result(cluster, "PENDING")
-    code, output = deploy({"V1__a": "SELECT 1"}, "--timeout", "1")
-    assert (code, cluster.state.blueprints) == (1, {})
-    assert "the migrations of [database] are PENDING" in output
+def test_a_release_waits_for_its_migrations(cluster, deploy, monkeypatch):
+    statuses = ["PENDING", "PENDING", "PENDING", "COMPLETED"]
+    read_status = cluster._schemas
+
+    def advance(body):
+        set_result(cluster, statuses.pop(0))
+        return read_status(body)
+
+    monkeypatch.setattr(cluster, "_schemas", advance)
+    assert (deploy({"V1__a": "SELECT 1"})[0], statuses) == (0, [])
 
 
 def test_a_failed_script_is_reported_with_its_cause_and_can_be_corrected(cluster, cli, deploy):
