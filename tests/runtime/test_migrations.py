@@ -41,11 +41,10 @@ def set_result(cluster, status, text="V1__a.sql"):
 
 def test_a_release_waits_for_its_migrations(cluster, deploy, monkeypatch):
     statuses = ["PENDING", "PENDING", "PENDING", "COMPLETED"]
-    read_status = cluster._schemas
 
-    def advance(body):
+    def advance(_body):
         set_result(cluster, statuses.pop(0))
-        return read_status(body)
+        return {"datasources": cluster.state.migrations}
 
     monkeypatch.setattr(cluster, "_schemas", advance)
     assert (deploy({"V1__a": "SELECT 1"})[0], statuses) == (0, [])
