@@ -1,4 +1,4 @@
-"""A fake of the management API of Aether 1.0.0-rc4, for all nodes of one cluster.
+"""A fake of the management API of Aether 1.0.0-rc4, for all nodes of one cluster, with the repairs of releases.
 
 It serves only the routes that we use. `tests/runtime/test_contract.py` checks it and real nodes with the same tests.
 Sources, in https://github.com/pragmaticalabs/pragmatica (1.0.0-rc4):
@@ -28,7 +28,7 @@ from io import BytesIO
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
-from aether_server import ROLES, Response, base
+from aether_server import ROLES, Response
 
 MIN_INSTANCES = 3  # [slices]
 ENVELOPE_VERSIONS = range(1000, 1008)  # [slices]
@@ -75,7 +75,6 @@ class Target:
     artifact: str
     instances: int
     minimum: int
-    owner: str
     routes: list[tuple[str, str]]
 
 
@@ -98,6 +97,7 @@ class State:
     blueprints: dict[str, dict[str, int]] = field(default_factory=dict)
     failures: dict[str, str] = field(default_factory=dict)
     targets: dict[str, Target] = field(default_factory=dict)
+    """The slices that run, by artifact."""
     events: list[dict[str, Any]] = field(default_factory=list)
     migrations: list[dict[str, Any]] = field(default_factory=list)
     """The entries of the schema status (SchemaRoutes.java). The fake runs no script, so a test sets them."""
@@ -325,7 +325,7 @@ class RuntimeCluster:
     def _scale(self, body: bytes) -> Any:  # [slices]
         request = json.loads(body)
         count = request["instances"]
-        target = self.state.targets.get(base(request["artifact"]))
+        target = self.state.targets.get(request["artifact"])
         if count < MIN_INSTANCES:
             raise RejectionError(400, f"Requested {count} instances; a slice must run at least 3 instances")
         if not target:
@@ -345,7 +345,7 @@ class RuntimeCluster:
         return {"id": id_, "slices": [{"artifact": name, "instances": count} for name, count in slices]}
 
     def _blueprint_status(self, body: bytes, id_: str) -> Any:
-        if cause := self.state.failures.get(id_):  # [slices] The outcome outlives the blueprint.
+        if cause := self.state.failures.get(id_):
             return {
                 "id": id_,
                 "overallStatus": "FAILED",
@@ -358,7 +358,9 @@ class RuntimeCluster:
     def _delete(self, _: bytes, id_: str) -> Any:
         state = self.state
         state.blueprints.pop(id_, None)
-        state.targets = {name: target for name, target in state.targets.items() if target.owner != id_}
+        state.failures.pop(id_, None)
+        declared = {name for slices in state.blueprints.values() for name in slices}
+        state.targets = {name: target for name, target in state.targets.items() if name in declared}
         return {"status": "deleted", "id": id_}
 
     def _deploy(self, body: bytes) -> Any:
@@ -370,7 +372,7 @@ class RuntimeCluster:
         return self._apply(files["META-INF/blueprint.toml"]) | {"status": "pending"}
 
     def _apply(self, body: bytes) -> Any:
-        """A slice that cannot load removes its blueprint, after a response with status 200. [slices]"""
+        """A slice that cannot load fails its blueprint, after a response with status 200. [slices]"""
         blueprint = tomllib.loads(body.decode())
         id_ = blueprint["id"]
         targets = []
@@ -383,7 +385,7 @@ class RuntimeCluster:
                 )
             files = self._unpack(artifact)
             minimum = table.get("minAvailable", (count + 1) // 2)
-            targets.append(Target(artifact, count, minimum, id_, _list_routes(files)))
+            targets.append(Target(artifact, count, minimum, _list_routes(files)))
             if cause := _find_load_failure(files):
                 failures[artifact] = cause
         self.state.failures.pop(id_, None)
@@ -393,14 +395,13 @@ class RuntimeCluster:
             self._add_event(
                 "DEPLOYMENT_FAILED", "WARNING", summary, artifact=artifact, nodeId=self._node, reason=cause
             )
-        if not failures:
-            self._start(id_, targets)
+        self.state.blueprints[id_] = {target.artifact: target.instances for target in targets}
+        self._start([each for each in targets if each.artifact not in failures])
         return {"status": "applied", "blueprint": id_}
 
-    def _start(self, id_: str, targets: Sequence[Target]) -> None:
-        self.state.blueprints[id_] = {target.artifact: target.instances for target in targets}
+    def _start(self, targets: Sequence[Target]) -> None:
         for target in targets:
-            self.state.targets[base(target.artifact)] = target
+            self.state.targets[target.artifact] = target
             for node in set(self._place(target)) - self.stuck:
                 summary = f"Deployed {target.artifact} on {node}"
                 self._add_event(
@@ -418,13 +419,14 @@ class RuntimeCluster:
             return {entry: jar.read(entry) for entry in jar.namelist()}
 
     def _upload(self, body: bytes, path: str) -> Any:  # [repository]
-        if "-SNAPSHOT" in path:
-            raise RejectionError(400, b"SNAPSHOT versions are not accepted by the built-in artifact store")
         if self.state.files.setdefault(path, body) != body:
             raise RejectionError(409, b"The artifact is already stored with different content")
         return {"sha1": hashlib.sha1(body, usedforsecurity=False).hexdigest()}
 
     def _download(self, _: bytes, path: str) -> bytes:
+        if path.endswith(".sha1"):
+            content = self._download(_, path.removesuffix(".sha1"))
+            return hashlib.sha1(content, usedforsecurity=False).hexdigest().encode()
         if path not in self.state.files:
             raise RejectionError(404, b"Artifact not found")
         return self.state.files[path]

@@ -1,7 +1,6 @@
 """`app`, `status` and `logs` against the fake of Aether 1.0.0-rc4."""
 
 import json
-import shlex
 import time
 from contextlib import ExitStack, nullcontext
 from datetime import UTC, datetime
@@ -13,6 +12,7 @@ from runtime_supervisors import SupervisedCluster
 
 from aether_infra.applications import session
 from aether_infra.applications.desired import Record
+from aether_infra.applications.jars import read_class, repository_path
 from aether_infra.cli.main import run
 from aether_infra.operations import merged_logs
 from aether_infra.remote.management_api import ManagementApi
@@ -93,29 +93,61 @@ def test_a_recorded_version_that_is_down_starts_again(cluster, deploy):
     assert (deploy()[0], running(cluster)) == (0, {SLICE: 3})
 
 
-@pytest.mark.parametrize(("version", "code"), [("1.0.1", ""), ("1.0.0", "changed")])
-def test_an_update_is_rejected_until_the_application_is_deleted(cluster, cli, deploy, version, code):
+def read_code(cluster):
+    """The class of the one slice that runs."""
+    [artifact] = running(cluster)
+    return read_class(cluster.state.files[repository_path(artifact)], "example.ping.Ping")
+
+
+@pytest.mark.parametrize("options", [[], ["--stop-first"]])
+@pytest.mark.parametrize("versions", [("1.0.0", "1.0.1"), ("1.0.0", "1.0.0"), ("1.0.0-SNAPSHOT",) * 2])
+def test_a_release_and_its_rollback_leave_one_version(cluster, cli, deploy, versions, options):
+    deploy("ping", versions[0], code="old")
+    code, output = deploy("ping", versions[1], *options, code="new")
+    assert (code, read_code(cluster), "aether-infra-" in output) == (0, b"new", False), output
+    assert (output.index("Stopping") < output.index("Starting")) == bool(options)
+    assert "is unchanged" in deploy("ping", versions[1], code="new")[1]
+    for expected in (b"old", b"new"):
+        assert (cli("app", "rollback", "ping", *options)[0], read_code(cluster)) == (0, expected)
+        assert (recorded(cluster), cli("status")[0]) == ([*cluster.state.blueprints], 0)
+
+
+@pytest.mark.parametrize(
+    ("options", "outcome"),
+    [([], "Nothing was stopped"), (["--stop-first"], "previous version is serving again")],
+)
+def test_the_old_version_outlives_one_that_cannot_start(cluster, cli, deploy, options, outcome):
     deploy()
-    files = dict(cluster.state.files)
-    result, output = deploy("ping", version, code=code)
-    assert (result, running(cluster), cluster.state.files) == (1, {SLICE: 3}, files)
-    assert recorded(cluster) == ["com.example:ping:1.0.0"]
-    remedy = shlex.split(output.rpartition("first run: aether-infra ")[2])
-    assert (cli(*remedy, "--yes")[0], deploy("ping", "1.0.1")[0]) == (0, 0)
-    assert running(cluster) == {"com.example:ping-ping:1.0.1": 3}
+    code, output = deploy("ping", "0.0.0", *options)
+    assert (code, outcome in output, running(cluster)) == (1, True, {SLICE: 3})
+    assert (recorded(cluster), cli("status")[0]) == ([*cluster.state.blueprints], 0)
 
 
-def test_other_content_under_a_used_version_is_rejected_before_any_change(cluster, cli, deploy):
+def test_a_version_that_makes_no_progress_is_given_up(cluster, deploy):
+    deploy()
+    cluster.stuck.add(cluster.process("node-2"))
+    code, output = deploy("ping", "1.0.1", "--start-timeout", "1")
+    assert (code, "has not started within 1 s" in output, running(cluster)) == (1, True, {SLICE: 3})
+
+
+def test_a_deleted_version_can_return_with_other_content(cluster, cli, deploy):
     deploy()
     cli("app", "delete", "ping", "--yes")
-    code, output = deploy(code="changed")
-    assert (code, "use a new version number" in output, running(cluster)) == (2, True, {})
+    assert (deploy(code="changed")[0], read_code(cluster)) == (0, b"changed")
 
 
-def test_a_build_that_aether_rejects_gets_one_error_with_every_problem(cluster, deploy):
-    code, output = deploy("ping", "1.0.0-SNAPSHOT", envelope="7")
-    assert (code, cluster.state.files, output.count("rejects SNAPSHOT versions")) == (2, {}, 2)
+def test_a_build_keeps_its_suffix_after_a_restart_has_emptied_the_repository(cluster, deploy):
+    deploy()
+    deploy(code="changed")
+    cluster.state.files = {path: jar for path, jar in cluster.state.files.items() if "aether-infra-" in path}
+    assert "is unchanged" in deploy(code="changed")[1]
+
+
+def test_a_build_for_another_sdk_gets_the_line_to_change(cluster, deploy):
+    code, output = deploy(envelope="7")
+    assert (code, cluster.state.files) == (2, {})
     assert "is too old for Aether 1.0.0-rc4: it has envelope version 7" in output
+    assert "set <aether.version>1.0.0-rc4</aether.version> in pom.xml" in output
     assert "is too new" in deploy(envelope="1008")[1]
     assert deploy(envelope="1007")[0] == 0
 

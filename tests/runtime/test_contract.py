@@ -225,7 +225,9 @@ def test_coordinates_are_written_once(api):
         repository.upload(api, b"second", name)
     assert repository.download(api, name) == b"first"
     assert api.fetch("/repository/info/com/example/once/1.0.0")["size"] == len(b"first")
-    assert rejection(repository.upload, api, b"first", f"{name}-SNAPSHOT").status == 400
+    assert repository.read_checksum(api, f"{name}-SNAPSHOT") is None
+    repository.upload(api, b"second", f"{name}-SNAPSHOT")
+    assert repository.read_checksum(api, f"{name}-SNAPSHOT") == repository.checksum(b"second")
 
 
 def test_a_blueprint_needs_its_jars_and_three_instances(api):
@@ -239,7 +241,7 @@ def test_a_blueprint_needs_its_jars_and_three_instances(api):
     assert rejection(send_blueprint, api, repository.upload(api, b"not a blueprint")).status == 400
 
 
-def test_a_slice_that_cannot_start_removes_its_blueprint_and_leaves_the_cause(nodes, api):
+def test_a_slice_that_cannot_start_fails_its_blueprint(nodes, api):
     id_ = "com.example:ping:0.0.0"
     cause = "java.lang.IllegalStateException: this version cannot start"
     upload(nodes, "0.0.0")
@@ -248,6 +250,8 @@ def test_a_slice_that_cannot_start_removes_its_blueprint_and_leaves_the_cause(no
         responses.root_cause(eventually(lambda: parse_failure(api.fetch(BLUEPRINT_STATUS.format(id_)))))
         == cause
     )
+    assert responses.read_blueprint_ids(api) == [id_]
+    api.write("DELETE", api.routes.blueprint.format(id_))
     eventually(lambda: not responses.read_blueprint_ids(api) and not read_instances(api))
     failure, *_ = eventually(lambda: responses.read_failures(api))
     assert (failure.artifact, failure.node in SLOTS, failure.cause) == (

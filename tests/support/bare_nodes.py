@@ -1,4 +1,4 @@
-"""Three real nodes of Aether 1.0.0-rc4 on loopback, without supervisors and repairs, and an application for them."""
+"""Three real nodes of Aether 1.0.0-rc4 on loopback, without supervisors, and an application for them."""
 
 import os
 import secrets
@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 from servers import reserve_port
+
+from aether_infra.runtime import bundle
 
 NODE_JAR = os.environ.get("AETHER_NODE_JAR", "")
 HAS_RC4 = bool(NODE_JAR) and os.environ.get("AETHER_NODE_RELEASE") == "1.0.0-rc4"
@@ -74,6 +76,8 @@ class BareNodes:
         command = [
             "java",
             *JAVA_OPTIONS,
+            f"-javaagent:{bundle.NODE_JAR}=on",
+            "-Daether-infra.repairs=omit=readers",  # The fake has Aether's own roles.
             *(f"-D{name}={home}" for name in ("aether.storage.defaultRoot", "user.home", "java.io.tmpdir")),
             *("-jar", str(Path(NODE_JAR).resolve()), f"--config={home}/aether.toml", f"--node-id={id_}"),
             f"--port={self._cluster_ports[id_]}",

@@ -1,8 +1,9 @@
 """Start and stop an application on Aether 1.0.0-rc4, which orders the slices and their migrations by itself."""
 
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from http import HTTPStatus
+from math import inf
 from typing import Final
 
 from aether_infra.applications import responses
@@ -11,8 +12,9 @@ from aether_infra.applications.desired import Version
 from aether_infra.applications.instances import read_instances
 from aether_infra.applications.jars import base_of
 from aether_infra.applications.observed import RunningSlice
-from aether_infra.applications.session import Session
+from aether_infra.applications.session import Patience, Session
 from aether_infra.cluster.membership import Membership
+from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import CommandError
 from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ApiError
@@ -31,36 +33,54 @@ class BlueprintControl:
     def __init__(self, session: Session) -> None:
         self._session = session
 
-    def start(self, steps: Sequence[Step]) -> None:
-        """Return once every connected core node runs every slice. Raises a CommandError if one cannot start."""
+    def start(self, steps: Sequence[Step], start_seconds: float = inf) -> None:
+        """Return once every connected core node runs every slice.
+
+        Raises a CommandError if one cannot start, or makes no progress for `start_seconds` after the migrations.
+        """
         [step] = steps
-        report(f"Starting {', '.join(step.added)}")
+        report(strip_builds(f"Starting {', '.join(step.added)}"))
         self._deploy(step)
         problem = shown = "no instance has started"
         shown_at = time.monotonic()
+        patience = Patience(self._session)
         for now, nodes in self._session.poll_with_leader():
             self._check_outcome(step)
-            problem = "; ".join(self._list_obstacles(step, nodes))
+            if migrating := responses.check_migrations(self._session.api, step.datasources):
+                patience.restart()
+            problem = migrating or "; ".join(self._list_obstacles(step, nodes))
             if not problem:
                 return
+            patience.observe([problem])
+            if patience.has_waited(start_seconds):
+                raise CommandError(f"{step.id} has not started within {start_seconds:.0f} s: {problem}")
             if now - shown_at > PROGRESS_SECONDS and problem != shown:
-                report(f"Waiting: {problem}")
+                report(strip_builds(f"Waiting: {problem}"))
                 shown = problem
                 shown_at = now
         raise self._session.timed_out(problem)
 
     def stop(self, version: Version) -> None:
-        """Delete the blueprints of an application, and wait until no connected core node runs one of its slices."""
-        report(f"Stopping {version.id}")
+        """Stop every version of an application."""
+        self._stop_except(base_of(version.id), "", version.slices)
+
+    def stop_others(self, version: Version) -> None:
+        """Stop all versions of an application but one."""
+        self._stop_except(base_of(version.id), version.id, ())
+
+    def _stop_except(self, name: str, kept: str, known: Iterable[str]) -> None:
+        """Delete blueprints, and wait until their slices have finished their requests on every connected core node."""
         api = self._session.api
-        name = base_of(version.id)
+        stopping = {*known}
         for _ in self._session.poll_with_leader(f"{name} did not stop"):
             # A request to deploy that has timed out can still take effect, so each poll looks for blueprints.
-            blueprints = [each for each in responses.read_blueprint_ids(api) if base_of(each) == name]
-            for id_ in blueprints:
+            ids = [each for each in responses.read_blueprint_ids(api) if base_of(each) == name]
+            for id_ in (each for each in ids if each != kept):
+                report(f"Stopping {strip_builds(id_)}")
+                stopping.update(responses.read_blueprint_slices(api, id_))
+                stopping.difference_update(responses.read_blueprint_slices(api, kept) if kept in ids else ())
                 api.write("DELETE", api.routes.blueprint.format(id_))
-            instances = read_instances(api)
-            if not blueprints and not any(instances.get(artifact) for artifact in version.slices):
+            if {*ids} <= {kept} and not (stopping and any(map(read_instances(api).get, stopping))):
                 return
 
     def _deploy(self, step: Step) -> None:
@@ -91,6 +111,4 @@ class BlueprintControl:
         slices = [
             RunningSlice(name, len(nodes.connected_core), instances.get(name, {})) for name in step.slices
         ]
-        incomplete = [each.progress for each in slices if not each.complete]
-        migrating = responses.check_migrations(api, step.datasources)
-        return [migrating] if migrating else incomplete
+        return [each.progress for each in slices if not each.complete]

@@ -31,10 +31,10 @@ def is_restored(api: ManagementApi, state: SharedState, nodes: Membership) -> bo
     """Whether the record has every finished deployment. After a restart of all nodes, only the disks have them.
 
     A quorum saves each deployment, so the reports of any quorum include it. Nodes without a supervisor never report,
-    and only those of Aether 1.0.0-alpha can be used that way.
+    and only a lone node, or those of Aether 1.0.0-alpha, can be used that way.
     """
     if not state.reports:
-        return api.dialect is ALPHA and KEEPER_SETTING not in responses.read_settings(api)
+        return KEEPER_SETTING not in responses.read_settings(api) if api.dialect is ALPHA else nodes.is_local
     saved = _saved_generations(state, nodes)
     has_reports = len(saved) >= min(nodes.quorum, len(nodes.connected_core))
     return has_reports and all(each <= state.record.generation for each in saved)

@@ -22,8 +22,18 @@ def coordinates_of(content: bytes) -> str:
 
 def download(api: ManagementApi, coordinates: str) -> bytes | None:
     """A JAR from the cluster's repository; None if it is not there."""
+    return _read_file(api, repository_path(coordinates))
+
+
+def read_checksum(api: ManagementApi, coordinates: str) -> str | None:
+    """The checksum of a JAR in the cluster's repository; None if it is not there."""
+    content = _read_file(api, f"{repository_path(coordinates)}.sha1")
+    return content.decode().strip() if content else None
+
+
+def _read_file(api: ManagementApi, path: str) -> bytes | None:
     try:
-        return api.send("GET", f"/repository/{repository_path(coordinates)}")
+        return api.send("GET", f"/repository/{path}")
     except ApiError as error:
         if error.status != HTTPStatus.NOT_FOUND:
             raise

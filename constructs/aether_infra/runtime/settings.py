@@ -8,6 +8,7 @@ from typing import Final
 
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.errors import Problem
+from aether_infra.runtime.features import ACCEPTANCE
 
 APP_HTTP_KEYS: Final = ("api_version_header", "api_versioning_detection")
 """The keys of `[app-http]` that `config/aether_keys.toml` lacks."""
@@ -36,17 +37,19 @@ BACKUP_VARIABLE: Final = "AETHER_BACKUP_ENABLED"
 def find_setting_errors(cluster: AetherCluster) -> Iterator[Problem]:
     """Yield the settings with which the nodes would not start, or would work against their supervisor."""
     for names, (message, hint) in REJECTED_SETTINGS.items():
-        if _has_setting(cluster, names):
+        if _read_setting(cluster, names) is not None:
             yield Problem(".".join(names), message, hint)
     if str(cluster.settings.get("app-http", {}).get("protocol", "h1")).strip().lower() not in HTTP_1:
         message = "must be HTTP/1.1, because the repairs check no request that arrives over HTTP/3"
         yield Problem("app-http.protocol", message, "remove it")
+    if not isinstance(_read_setting(cluster, ACCEPTANCE), bool | None):
+        yield Problem(".".join(ACCEPTANCE), "must be true or false")
     if BACKUP_VARIABLE in cluster.variables:
         yield Problem(f"cloud.environment.{BACKUP_VARIABLE}", *NO_BACKUP)
 
 
-def _has_setting(cluster: AetherCluster, names: tuple[str, ...]) -> bool:
+def _read_setting(cluster: AetherCluster, names: tuple[str, ...]) -> object:
     value: object = cluster.settings
     for name in names:
         value = value.get(name) if isinstance(value, Mapping) else None
-    return value is not None
+    return value

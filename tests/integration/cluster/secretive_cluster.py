@@ -6,8 +6,11 @@ The stack must have `PASSWORD` in one of its settings.
 import json
 import random
 import re
+import socket
 import subprocess
-from contextlib import suppress
+import threading
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from http import HTTPStatus
 from pathlib import Path
 
@@ -48,6 +51,27 @@ def opens_websocket(node: Node, key: str) -> bool:
     is_open = "AUTH_SUCCESS" in connection.recv()
     connection.shutdown()
     return is_open
+
+
+@contextmanager
+def capturing(nodes: Sequence[Node]) -> Iterator[list[bytes]]:
+    """Collect the IPv4 packets between the nodes, from the bridge in this test's own network namespace."""
+    addresses = {socket.inet_aton(node.address) for node in nodes}
+    packets: list[bytes] = []
+    is_done = threading.Event()
+
+    def collect(source: socket.socket) -> None:
+        while not is_done.is_set():  # The nodes are never silent.
+            packet = source.recv(2**16)
+            if packet[12:16] in addresses and packet[16:20] in addresses:
+                packets.append(packet)
+
+    with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(socket.ETH_P_ALL)) as source:
+        collector = threading.Thread(target=collect, args=(source,), daemon=True)
+        collector.start()
+        yield packets
+        is_done.set()
+        collector.join(60)
 
 
 class SecretiveCluster(RejoiningCluster):
@@ -100,7 +124,15 @@ class SecretiveCluster(RejoiningCluster):
         assert PASSWORD in send(node, "GET", f"{API}/slices/config/{SLICE}", ADMIN_KEY)[1]
         for path in ("health", "metrics/prometheus", "nodes/status", f"nodes/status/{read_id(node)}"):
             assert send(node, "GET", f"{API}/{path}", KEYS["VIEWER"])[0] == HTTPStatus.OK, path
-        assert not self.find_leaks(writes=True)
+        with capturing(self.nodes) as packets:
+            for each in self.nodes:  # The nodes forward these requests, and fetch the JAR from each other.
+                assert send(each, "GET", JAR, ADMIN_KEY)[0] == HTTPStatus.OK
+                assert PASSWORD in send(each, "GET", f"{API}/config", ADMIN_KEY)[1]
+            assert not self.find_leaks(writes=True)
+        traffic = b"".join(packets).decode("latin-1")
+        log(f"{len(packets)} packets between the nodes")
+        assert "GET /slot" in traffic, "the capture lacks the supervisors' plain requests"
+        assert not PLANTED.findall(traffic)
 
     def leak_secrets(self) -> None:
         """The control, for nodes without the repairs `readers` and `bootstrap-key`."""

@@ -9,6 +9,7 @@ import sys
 import pytest
 from bare_nodes import build_application
 from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps
+from feature_builds import build_club, build_journal, build_other
 
 from aether_infra.cluster.aether_versions import RC4_RELEASE
 
@@ -97,6 +98,16 @@ def test_without_the_repairs_the_nodes_end_a_stall_by_themselves(scenario, write
 def test_the_staging_size_forms_ten_times_under_its_quota(subtests, releases, write):
     steps = ["limit=0.5", "start", releases["ping"], *["restart"] * 9]
     run_steps(subtests, "rejoining_cluster.py", write("staging", "--staging", java=""), *steps, jar=NODE_JAR)
+
+
+def test_events_schedules_and_records_survive_all_but_a_restart_of_every_node(subtests, write, tmp_path):
+    steps = []
+    for name, build in {"club": build_club, "other": build_other, "journal": build_journal}.items():
+        directory = build(tmp_path)[0].parent.rename(tmp_path / f"{name}-1.0.0")
+        steps.append(f"release={directory}")
+    stack = write("featured", "--set=orders.topic_name=orders", "--set=applications.accept_data_loss=true")
+    faults = ["check", "kill_leader", "check", "kill_follower", "check", "roll", "check", "lose_data"]
+    run_steps(subtests, "featured_cluster.py", stack, "start", *steps, "use", *faults, jar=NODE_JAR)
 
 
 @pytest.mark.parametrize(

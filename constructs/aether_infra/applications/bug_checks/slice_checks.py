@@ -11,6 +11,7 @@ from aether_infra.cluster.dialects import ALPHA, Bug, Dialect
 from aether_infra.errors import Problem
 from aether_infra.messages.progress import report
 from aether_infra.runtime.builds import check_envelope
+from aether_infra.runtime.features import check_features
 
 MAX_ENVELOPE: Final = 7
 """The newest `Envelope-Version` that Aether 1.0.0-alpha loads (SliceManifest.java). It also loads a JAR without one."""
@@ -18,7 +19,12 @@ MAX_ENVELOPE: Final = 7
 
 def check_slice(dialect: Dialect, settings: Mapping[str, str], jar: Slice) -> Iterator[Problem]:
     """Yield the problems with running a slice on nodes that have these settings."""
-    yield from _check_envelope(jar) if dialect is ALPHA else check_envelope(jar.name, jar.envelope)
+    if dialect is ALPHA:
+        yield from _check_envelope(jar)
+    else:
+        yield from check_envelope(jar.name, jar.envelope)
+        resources = [(each.type, each.table) for each in jar.resources]
+        yield from check_features(jar.name, resources, jar.defaults, settings)
     yield from _check_type_names(dialect, jar)
     yield from _check_called_slices(jar)
     yield from _check_schedules(dialect, settings, jar)

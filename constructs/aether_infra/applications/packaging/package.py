@@ -32,7 +32,7 @@ from aether_infra.cluster.protocol import strip_builds
 from aether_infra.errors import CommandError, ConfigError, Problem
 from aether_infra.messages.progress import report
 from aether_infra.remote.management_api import ManagementApi
-from aether_infra.runtime.builds import check_coordinates
+from aether_infra.runtime.builds import MIN_INSTANCES
 
 EMPTY_JAR: Final = b"PK\x05\x06" + bytes(18)
 LOAD_SECONDS_PER_MIB: Final = 1
@@ -88,9 +88,6 @@ def build(
         CommandError: the nodes cannot load one of its slices.
     """
     resolver = Resolver(api, [name for each in (previous, old) if each for name in each.slices])
-    if api.dialect is not ALPHA:
-        for artifact in (blueprint.id, *(each.artifact for each in slices)):
-            resolver.problems += check_coordinates(artifact)
     jars = _resolve_all(resolver, api.dialect, blueprint, slices, old)
     known = [jar for jar in jars.values() if jar]
     list_used = partial(_list_resource_types, api, old) if old else None
@@ -175,7 +172,7 @@ def _run_everywhere(
 ) -> Blueprint:
     if core_nodes > 1 and any(count != core_nodes for count in blueprint.instances.values()):
         report(f"note: on Aether {dialect.name}, each of the {core_nodes} core nodes runs every slice")
-    return blueprint.with_slices(counts, core_nodes)
+    return blueprint.with_slices(counts, core_nodes if dialect is ALPHA else max(core_nodes, MIN_INSTANCES))
 
 
 def _find_placeholders(api: ManagementApi, slices: Iterable[Slice]) -> list[str]:

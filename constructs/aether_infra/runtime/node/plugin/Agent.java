@@ -4,6 +4,7 @@ import aetherinfra.database.DatabaseRepairs;
 import aetherinfra.events.EventsRepairs;
 import aetherinfra.migrations.MigrationsRepairs;
 import aetherinfra.overload.OverloadRepairs;
+import aetherinfra.releases.ReleasesRepairs;
 import aetherinfra.repairs.Repairs;
 import aetherinfra.web.WebRepairs;
 import java.lang.instrument.Instrumentation;
@@ -17,8 +18,8 @@ public final class Agent {
     /** Applies the repairs unless the argument is `off`. */
     public static void premain(String argument, Instrumentation instrumentation) {
         if (!"off".equals(argument)) {
-            var areas = Stream.of(Repairs.list(), DatabaseRepairs.list(), MigrationsRepairs.list(), EventsRepairs.list(),
-                    OverloadRepairs.list(), WebRepairs.list());
+            var areas = Stream.of(Repairs.list(), DatabaseRepairs.list(), MigrationsRepairs.list(), ReleasesRepairs.list(),
+                    EventsRepairs.list(), OverloadRepairs.list(), WebRepairs.list());
             Repairs.apply(areas.flatMap(List::stream).toList(), System.getProperty("aether-infra.repairs", ""), instrumentation);
         }
     }

@@ -1,10 +1,13 @@
 package aetherinfra.supervisor;
 
 import module java.base;
+import protocol.Protocol;
 
 /** The record of the applications that should run. `applications/desired.py` describes its format. */
-record Desired(long generation, List<Row> rows) {
-    static final Desired NONE = new Desired(0, List.of());
+public record Desired(long generation, List<Row> rows) {
+    /** The key in the cluster's state. */
+    public static final String KEY = Protocol.KEY_DESIRED;
+    public static final Desired NONE = new Desired(0, List.of());
     /** The checksum of a JAR that another tool has deployed. */
     static final String UNKNOWN = "-";
 
@@ -32,7 +35,7 @@ record Desired(long generation, List<Row> rows) {
         }
     }
 
-    static Desired parse(String text) throws IOException {
+    public static Desired parse(String text) throws IOException {
         if (text.isBlank()) {
             return NONE;
         }
@@ -69,14 +72,23 @@ record Desired(long generation, List<Row> rows) {
     }
 
     /** `GROUP:ARTIFACT` of some coordinates. */
-    static String nameOf(String coordinates) {
+    public static String nameOf(String coordinates) {
         return coordinates.substring(0, Math.max(0, coordinates.lastIndexOf(':')));
     }
 
     /** The slices of each application's current version, by the id of its blueprint. */
-    Map<String, Set<String>> current() {
+    public Map<String, Set<String>> current() {
+        return listSlices(Row::isCurrent);
+    }
+
+    /** The same for the versions that a rollback restores. */
+    public Map<String, Set<String>> previous() {
+        return listSlices(row -> !row.isCurrent());
+    }
+
+    private Map<String, Set<String>> listSlices(Predicate<Row> isSelected) {
         var applications = new TreeMap<String, Set<String>>();
-        for (var row : rows.stream().filter(Row::isCurrent).toList()) {
+        for (var row : rows.stream().filter(isSelected).toList()) {
             var slices = applications.computeIfAbsent(row.application(), _ -> new TreeSet<>());
             if (row.instances() > 0) {
                 slices.add(row.artifact());

@@ -141,6 +141,11 @@ final class Leader {
     private void adopt(String id, SharedKeys keys, Plan plan) throws IOException {
         var next = plan.record().adopt(id, plan.blueprints().get(id), keys.number(Protocol.KEY_EPOCH).orElse(0));
         keys.set(Protocol.KEY_DESIRED, Desired.parse(next.toString()).toString()); // An invalid record would stop every keeper.
+        for (var replaced : plan.record().current().keySet()) {
+            if (Desired.nameOf(replaced).equals(Desired.nameOf(id))) {
+                aether.deleteBlueprint(replaced);
+            }
+        }
         keys.set(Protocol.KEY_APPLIED, Long.toString(next.generation()));
     }
 

@@ -58,14 +58,14 @@ record Plan(
         return Stream.concat(foreign.stream(), recorded).toList();
     }
 
-    /** Aether keeps the blueprint of a replaced version, which then has no instances, and must not be adopted. */
+    /** A version that another tool has deployed takes over once it runs on every voter. */
     private Optional<Step> planForeign(String id) {
         if (!isApplied) {
             return Optional.of(new Step(Action.DELETE, id, id));
         }
         var own = blueprints.get(id).keySet();
         var recorded = record.current().values().stream().flatMap(Set::stream).toList();
-        boolean runs = own.stream().allMatch(this::runsSomewhere) && !recorded.containsAll(own);
+        boolean runs = own.stream().allMatch(slice -> activeNodes(slice).containsAll(voters)) && !recorded.containsAll(own);
         return runs ? Optional.of(new Step(Action.ADOPT, id, id)) : Optional.empty();
     }
 
@@ -92,7 +92,10 @@ record Plan(
 
     /** Whether a process runs the recorded slices, and the others that should run on every core node. */
     Applications assess(String processId) {
-        var everywhere = slices.keySet().stream().filter(slice -> slices.get(slice).target() >= seats && runsSomewhere(slice));
+        // Another version of a recorded slice gets no requests, and may be stopping.
+        var recorded = record.current().values().stream().flatMap(Set::stream).map(Desired::nameOf).collect(Collectors.toSet());
+        var everywhere = slices.keySet().stream()
+                .filter(slice -> !recorded.contains(Desired.nameOf(slice)) && slices.get(slice).target() >= seats && runsSomewhere(slice));
         var missing = Stream.concat(record.current().values().stream().flatMap(Set::stream), everywhere)
                 .filter(slice -> !activeNodes(slice).contains(processId))
                 .toList();

@@ -36,7 +36,8 @@ final class PlanTest {
 
     static void testAnotherToolsVersionIsRecordedOnceItRuns() throws IOException {
         equal(List.of(), plan(true, BOTH, Map.of("g:web:1", new Aether.Slice(3, Map.of("a", "LOADING")))).steps());
-        equal("[recording g:app:1]", plan(true, BOTH, Map.of("g:web:1", on("a"))).steps().toString());
+        equal(List.of(), plan(true, BOTH, Map.of("g:web:1", on("a"))).steps());
+        equal("[recording g:app:1]", plan(true, BOTH, Map.of("g:web:1", on("a", "b", "c"))).steps().toString());
         equal("1000;current g:app:1 g:app:1 0 0 - g:app:1;current g:app:1 g:web:1 3 0 - g:web:1",
                 Desired.parse(RECORD).adopt("g:app:1", Map.of("g:web:1", 3), 1000).toString());
     }
@@ -44,6 +45,10 @@ final class PlanTest {
     static void testEveryVoterGetsAnInstance() throws IOException {
         equal("[scaling g:web:2]", plan(true, CURRENT, Map.of("g:web:2", on("a", "b", "dead"))).steps().toString());
         equal("[scaling g:web:2]", new Plan(Desired.parse(RECORD), true, CURRENT, Map.of("g:web:2", on("a", "b", "c")), VOTERS, 5).steps().toString());
+    }
+
+    static void testAStoppingVersionIsMissingNowhere() throws IOException {
+        equal(Applications.COMPLETE, plan(false, CURRENT, Map.of("g:web:2", on("a", "b", "c"), "g:web:1", on("b"))).assess("a"));
     }
 
     static void testTheInstancesOfDeadNodesDoNotCount() throws IOException {

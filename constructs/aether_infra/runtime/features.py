@@ -1,0 +1,77 @@
+"""Finds the resources of a slice that would lose data, or that Aether would ignore or reject.
+
+Source, in https://github.com/pragmaticalabs/pragmatica at v1.0.0-rc4: ManifestGenerator.java, NodeDeploymentState.java,
+PubSubValidator.java and SliceStore.java.
+"""
+
+import re
+import tomllib
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, Final
+
+from aether_infra.errors import Problem
+
+ACCEPTANCE: Final = ("applications", "accept_data_loss")
+"""The table and the key in the nodes' settings with which a user accepts the loss of `VOLATILE` data."""
+REACTIVE_TYPES: Final = {"scheduled": "Scheduled", "stream": "StreamSubscriber", "subscription": "Subscriber"}
+"""The type of the resource that calls a method, by its category in a slice's descriptor."""
+TOPIC_TYPES: Final = frozenset({"Publisher", "Subscriber"})
+VOLATILE: Final = {
+    "ContentStore": "the content store",
+    "DurableEntity": "the entities",
+    "StreamAccess": "the stream",
+    "StreamPublisher": "the stream",
+    "StreamSubscriber": "the stream",
+}
+"""The types of resources whose data lives only as long as a quorum of Aether's processes. So does a durable topic's."""
+LOSS: Final = "whose data is lost when all core nodes restart. Confirmed records survive a killed node and a rolling update"
+TOPIC_TABLE: Final = re.compile(r"[a-z][a-z0-9]*(?:-[a-z0-9]+)*|.*:.*")
+"""Aether checks the name of a topic's table as if it were the topic's name, or its address."""
+
+
+def check_features(
+    name: str, resources: Iterable[tuple[str, str]], defaults: bytes, node_settings: Mapping[str, str]
+) -> Iterator[Problem]:
+    """Yield the problems with the resources of a slice.
+
+    Args:
+        name: the slice, for the messages.
+        resources: the type and the table of each resource.
+        defaults: the slice's `resources.toml`.
+        node_settings: the nodes' settings by dotted key, which override the defaults.
+    """
+    try:
+        settings = dict(_flatten(tomllib.loads(defaults.decode()))) | dict(node_settings)
+    except ValueError as error:
+        yield Problem(name, f"has an invalid resources.toml, which Aether would ignore: {error}")
+        return
+    volatile = set()
+    for type_, table in resources:
+        if type_ in VOLATILE:
+            volatile.add(f"{VOLATILE[type_]} [{table}]")
+        elif type_ in TOPIC_TYPES and settings.get(f"{table}.durability", "").lower() == "durable":
+            volatile.add(f"the durable topic [{table}]")
+        yield from _check_table(name, type_, table, settings)
+    if volatile and node_settings.get(".".join(ACCEPTANCE), "").lower() != "true":
+        hint = "use a database, or set {1} = true in [{0}] of aether.toml and deploy the cluster first"
+        yield Problem(name, f"uses {' and '.join(sorted(volatile))}, {LOSS}", hint.format(*ACCEPTANCE))
+
+
+def _check_table(name: str, type_: str, table: str, settings: Mapping[str, str]) -> Iterator[Problem]:
+    if type_ in TOPIC_TYPES and not TOPIC_TABLE.fullmatch(table):
+        better = re.sub(r"[^a-z0-9]+", "-", table.lower())
+        message = f"has the topic [{table}], but Aether allows only lower-case words and hyphens in that name"
+        yield Problem(name, message, f"rename the table to [{better}], in the code and in the settings")
+    if type_ == "Scheduled" and not (settings.get(f"{table}.interval") or settings.get(f"{table}.cron")):
+        message = (
+            f"has a scheduled task that would never run, because [{table}] has neither interval nor cron"
+        )
+        yield Problem(name, message, "add one to resources.toml or aether.toml")
+
+
+def _flatten(table: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, str]]:
+    for key, value in table.items():
+        if isinstance(value, dict):
+            yield from _flatten(value, f"{prefix}{key}.")
+        else:
+            yield prefix + key, str(value)
