@@ -130,7 +130,11 @@ class RuntimeCluster:
         )
         self.keys = keys
         self.name = "contract"
-        self.settings = {"slice.repositories": "[builtin]", "infra.public.enforced": "true"}
+        self.settings = {
+            "app-http.port": "8070",
+            "slice.repositories": "[builtin]",
+            "infra.public.enforced": "true",
+        }
         self.stuck: set[str] = set()
         """The processes whose instances never finish loading."""
         self.not_found: list[str] = []

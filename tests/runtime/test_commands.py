@@ -14,6 +14,8 @@ from aether_infra.applications import session
 from aether_infra.applications.desired import Record
 from aether_infra.applications.jars import read_class, repository_path
 from aether_infra.cli.main import run
+from aether_infra.cli.target_options import Target
+from aether_infra.cluster.aether_versions import RC4_RELEASE
 from aether_infra.operations import merged_logs
 from aether_infra.remote.management_api import ManagementApi
 
@@ -141,6 +143,18 @@ def test_a_build_keeps_its_suffix_after_a_restart_has_emptied_the_repository(clu
     deploy(code="changed")
     cluster.state.files = {path: jar for path, jar in cluster.state.files.items() if "aether-infra-" in path}
     assert "is unchanged" in deploy(code="changed")[1]
+
+
+def test_a_release_warns_if_the_repairs_are_off(cluster, deploy):
+    assert "the repairs are off" not in deploy()[1]
+    cluster.settings.clear()
+    assert "warning: the repairs are off, so the old version stops first" in deploy("ping", "1.0.1")[1]
+
+
+def test_a_build_is_checked_before_a_tunnel_is_opened(tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(Target, "find", lambda _: SimpleNamespace(release=RC4_RELEASE))
+    assert run(["app", "deploy", *map(str, write_application(tmp_path, envelope="7"))]) == 2
+    assert "in pom.xml" in capsys.readouterr().err
 
 
 def test_a_build_for_another_sdk_gets_the_line_to_change(cluster, deploy):

@@ -1,12 +1,15 @@
 """What a node of Aether 1.0.0-rc4 is started with."""
 
 import bz2
+import gzip
 import io
 import tarfile
 import tomllib
+import zipfile
 from base64 import b64encode
 
 import pytest
+from compile_java import JARS
 
 from aether_infra.azure.constructs.bundle import PARTS
 from aether_infra.bundle.selection import node_environment, pack_node_bundle
@@ -42,10 +45,9 @@ def test_each_bundle_fits_into_the_smallest_stores(release):
 def test_the_bundle_has_only_the_loader_and_the_jar():
     with tarfile.open(fileobj=io.BytesIO(pack_node_bundle(describe()))) as tar:
         packed = {entry.name: tar.extractfile(entry).read() for entry in tar}
-    assert packed == {
-        "node.jar": bundle.NODE_JAR.read_bytes(),
-        "supervisor/start.sh": bundle.LOADER.read_bytes().replace(b"\r\n", b"\n"),
-    }
+    with zipfile.ZipFile(io.BytesIO(gzip.decompress(packed.pop("node.jar.gz")))) as jar:
+        assert {name: jar.read(name) for name in jar.namelist()} == JARS[-1].read_entries(), "run `make java`"
+    assert packed == {"supervisor/start.sh": bundle.LOADER.read_bytes().replace(b"\r\n", b"\n")}
 
 
 @pytest.mark.parametrize(("repairs", "argument"), [(True, "on"), (False, "off")])

@@ -12,8 +12,11 @@ from aether_infra.applications.observed import Application
 from aether_infra.applications.packaging.new_nodes import wait_for_new_nodes
 from aether_infra.applications.transaction import START_SECONDS, begin
 from aether_infra.applications.unrepaired_nodes import check_repairs
+from aether_infra.cluster.dialects import ALPHA
+from aether_infra.errors import ConfigError
 from aether_infra.remote.deployment import DeployedCluster
 from aether_infra.remote.management_api import ManagementApi
+from aether_infra.runtime.builds import check_envelope
 
 
 @frozen(kw_only=True)
@@ -38,6 +41,13 @@ class ReleaseResult:
     """Whether it serves further routes, which cannot be listed."""
     api: ManagementApi
     """The connection for further requests. The release may have failed over to another node."""
+
+
+def check_sdk(slices: Sequence[Slice], cluster: DeployedCluster) -> None:
+    """Raise a ConfigError if a cluster of Aether 1.0.0-rc4 cannot load a build. This needs no connection."""
+    problems = [problem for jar in slices for problem in check_envelope(jar.name, jar.envelope)]
+    if problems and cluster.release.dialect is not ALPHA:
+        raise ConfigError(problems, "application")
 
 
 def release_application(

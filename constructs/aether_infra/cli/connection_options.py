@@ -1,7 +1,7 @@
 """Connects a command to the management API of the cluster that its options select."""
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from math import inf
 
@@ -41,16 +41,26 @@ class Connection:
 
 @contextmanager
 def connect(
-    target: Target, url: str | None, roles: Sequence[Permission], timeout_seconds: float = inf
+    target: Target,
+    url: str | None,
+    roles: Sequence[Permission],
+    timeout_seconds: float = inf,
+    check: Callable[[DeployedCluster], None] | None = None,
 ) -> Iterator[Connection]:
-    """Connect to the management API at `url` within the timeout, or else to the target's with `find_key`."""
+    """Connect to the management API at `url` within the timeout, or else to the target's with `find_key`.
+
+    `check` can reject the target before a tunnel is opened.
+    """
     if url:
         if url == os.environ.get("AETHER_URL") and target.arguments:
             report(f"note: AETHER_URL is set, so this command uses {url} instead of looking up the cluster")
         yield Connection(ManagementApi.connect(url, key_from_environment(), timeout_seconds), None)
         return
+    cluster = target.find()
+    if check:
+        check(cluster)
     with (
-        open_access(target.find(), read_only=roles == READ_ROLES) as access,
+        open_access(cluster, read_only=roles == READ_ROLES) as access,
         open_api(access, find_key(access, roles)) as api,
     ):
         yield Connection(api, access.cluster, access)

@@ -1,6 +1,6 @@
 """Packs the bundle. Its bytes are the same on every computer, or a laptop and a pipeline would restart the nodes.
 
-The archive is not compressed, because the output of zlib depends on its implementation.
+Nothing is compressed here, because the output of zlib depends on its implementation.
 """
 
 import io
@@ -15,12 +15,17 @@ DIRECTORY: Final = Path(__file__).parent
 LOADER: Final = DIRECTORY / "node/start.sh"
 NODE_JAR: Final = DIRECTORY / "node.jar"
 """The supervisor and the repairs. It is committed so that users need no JDK: see `make java`."""
+COMPRESSED_JAR: Final = DIRECTORY / "node.jar.gz"
+"""The same classes, compressed together instead of one by one. Only then do they fit into Azure's store."""
 
 
 def list_files() -> dict[str, bytes]:
     """The content of each file of the bundle, by its path in the archive."""
     # Reading the script as text undoes the line endings of a Windows checkout.
-    return {"supervisor/start.sh": LOADER.read_text("utf-8").encode(), NODE_JAR.name: NODE_JAR.read_bytes()}
+    return {
+        "supervisor/start.sh": LOADER.read_text("utf-8").encode(),
+        COMPRESSED_JAR.name: COMPRESSED_JAR.read_bytes(),
+    }
 
 
 @cache

@@ -24,7 +24,10 @@ VOLATILE: Final = {
     "StreamSubscriber": "the stream",
 }
 """The types of resources whose data lives only as long as a quorum of Aether's processes. So does a durable topic's."""
-LOSS: Final = "whose data is lost when all core nodes restart. Confirmed records survive a killed node and a rolling update"
+LOSS: Final = (
+    "whose data is lost when all core nodes restart. "
+    "Confirmed records survive a killed node and a rolling update"
+)
 TOPIC_TABLE: Final = re.compile(r"[a-z][a-z0-9]*(?:-[a-z0-9]+)*|.*:.*")
 """Aether checks the name of a topic's table as if it were the topic's name, or its address."""
 

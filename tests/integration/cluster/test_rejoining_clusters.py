@@ -9,7 +9,7 @@ import sys
 import pytest
 from bare_nodes import build_application
 from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps
-from feature_builds import build_club, build_journal, build_other
+from feature_builds import Till, build_club, build_journal, build_other
 
 from aether_infra.cluster.aether_versions import RC4_RELEASE
 
@@ -108,6 +108,26 @@ def test_events_schedules_and_records_survive_all_but_a_restart_of_every_node(su
     stack = write("featured", "--set=orders.topic_name=orders", "--set=applications.accept_data_loss=true")
     faults = ["check", "kill_leader", "check", "kill_follower", "check", "roll", "check", "lose_data"]
     run_steps(subtests, "featured_cluster.py", stack, "start", *steps, "use", *faults, jar=NODE_JAR)
+
+
+@pytest.fixture(scope="module")
+def sell(tmp_path_factory):
+    """The step that starts the traffic of `releasing_cluster.py`."""
+    directory = tmp_path_factory.mktemp("till")
+    for version in ("1.0.0", "1.0.1", "1.1.0-SNAPSHOT"):
+        Till(directory).build(version, "first")
+    return f"sell={directory}"
+
+
+@pytest.mark.parametrize(("nodes", "count"), [(3, 30), (5, 10)])
+def test_releases_and_rollbacks_fail_no_request_and_lose_no_event(subtests, write, sell, nodes, count):
+    steps = ["start", sell, f"releases={count}", "close"]
+    run_steps(subtests, "releasing_cluster.py", write("till", f"--nodes={nodes}"), *steps, jar=NODE_JAR)
+
+
+def test_every_interrupted_release_ends_with_one_version(subtests, write, sell):
+    faults = ["broken", "kill_cli=Starting", "kill_cli=Saving", "kill_releasing_leader", "large"]
+    run_steps(subtests, "releasing_cluster.py", write("till"), "start", sell, *faults, "close", jar=NODE_JAR)
 
 
 @pytest.mark.parametrize(

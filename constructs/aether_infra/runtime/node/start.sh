@@ -5,6 +5,10 @@ if ! command -v java >/dev/null; then
     echo 'aether-infra: the node cannot start: the image has no java on its PATH' >&2
     exit 1
 fi
+if ! gzip -dc "${0%/*}/../node.jar.gz" >"${0%/*}/../node.jar"; then
+    echo 'aether-infra: the node cannot start: cannot unpack its bundle with gzip' >&2
+    exit 1
+fi
 rm -f /tmp/watchdog
 
 # The Java options in the environment are meant for Aether, so the supervisor gets them under other names.
