@@ -6,7 +6,7 @@ import tomllib
 import pytest
 from cdktf import App, TerraformStack, TerraformVariable, Testing
 
-from aether_infra.cluster.aether_versions import DEFAULT_IMAGE, RELEASES
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.request_limit import LIMIT_VARIABLE, TIMEOUT_VARIABLE
 from aether_infra.kubernetes import AetherWorkload
@@ -50,10 +50,8 @@ def test_none_does_not_turn_the_repairs_off():
 def test_the_argument_needs_a_known_number_and_the_repairs():
     stack = TerraformStack(App(), "shop")
     unknown = TerraformVariable(stack, "limit").number_value
-    rc4 = AetherCluster(name="shop", release=RELEASES[-1])
     for limit, arguments, message in (
         (8, {"repairs": False}, "needs the repairs"),
-        (8, {"cluster": rc4}, "needs the repairs"),
         (0, {}, "must be"),
         (unknown, {}, "must be known at synthesis"),
     ):

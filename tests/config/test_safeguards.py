@@ -127,11 +127,6 @@ def list_errors(*lines: str) -> dict[str, str]:
             {"remove one": "cloud.max_concurrent_requests = 8", "of the two": "cloud.repairs = false"},
         ),
         (
-            f"cloud.max_concurrent_requests = 8\n{RC4}",
-            "cloud.max_concurrent_requests",
-            {"remove it": RC4, "use Aether 1.0.0-alpha": "cloud.max_concurrent_requests = 8"},
-        ),
-        (
             'cloud.environment.AETHER_INFRA_PROXY_TIMEOUT_SECONDS = "0125"',
             "cloud.environment.AETHER_INFRA_PROXY_TIMEOUT_SECONDS",
             {'"125"': 'cloud.environment.AETHER_INFRA_PROXY_TIMEOUT_SECONDS = "125"'},

@@ -18,6 +18,7 @@ from aether_infra.cluster.aether_versions import RC4_RELEASE, RELEASES
 from aether_infra.cluster.cluster import AetherCluster
 from aether_infra.cluster.node_settings import RESERVED_VARIABLES
 from aether_infra.cluster.ports import HealthCheck, Ports
+from aether_infra.cluster.request_limit import LIMIT_VARIABLE, TIMEOUT_VARIABLE
 from aether_infra.runtime import bundle
 from aether_infra.runtime.launch import SPLIT_TIMEOUT
 
@@ -56,6 +57,21 @@ def test_the_command_verifies_the_bundle_and_passes_the_users_command_on(repairs
     assert bundle.digest_bundle() in script
     assert script.rstrip().endswith(f'/supervisor/start.sh {argument} "$@"')
     assert command == ["/start", "now"]
+
+
+@pytest.mark.parametrize(
+    ("settings", "limit", "timeout"),
+    [
+        ({}, None, None),
+        ({"max_concurrent_requests": 8, "idle_timeout_seconds": 240}, "8", "245"),
+        ({"max_concurrent_requests": 8, "variables": {TIMEOUT_VARIABLE: "125"}}, "8", "125"),
+    ],
+)
+def test_the_repairs_get_the_request_limit_and_its_timeout(settings, limit, timeout):
+    variables = node_environment(describe(**settings), "")
+    assert (variables.get(LIMIT_VARIABLE), variables.get(TIMEOUT_VARIABLE)) == (limit, timeout)
+    source = (bundle.NODE_JAR.with_suffix("") / "overload/Settings.java").read_text("utf-8")
+    assert all(f'"{name}"' in source for name in (LIMIT_VARIABLE, TIMEOUT_VARIABLE))
 
 
 def test_the_supervisor_gets_its_variables():

@@ -22,17 +22,21 @@ def run(tool, *arguments, text=""):
     return done.stdout
 
 
+def name_class(path):
+    return re.match(r"package (.+);", path.read_text("utf-8"))[1] + "." + path.stem
+
+
 def test_the_supervisor(subtests, tmp_path):
     """One test runs everything, so that only one process of pytest compiles."""
     options = ["-proc:none", "-Xlint:all", "-Werror", *(f"-J{each}" for each in QUICK_JVM)]
     run("javac", *options, "-cp", NODE_JAR, "-d", tmp_path, *(NODE_SOURCES / "tests").glob("*.java"))
     java = ("java", *QUICK_JVM, "-cp", f"{NODE_JAR}:{tmp_path}")
-    output = run(*java, "aetherinfra.supervisor.Tests", tmp_path, *(path.stem for path in CLASSES))
+    output = run(*java, "aetherinfra.supervisor.Tests", tmp_path, *map(name_class, CLASSES))
     outcomes = dict(line.split("\t", 1) for line in output.splitlines())
     for path in CLASSES:
         for name in re.findall(r"void (test\w+)", path.read_text("utf-8")):
             with subtests.test(f"{path.stem}.{name}"):
-                assert outcomes[f"{path.stem}.{name}"] == "passed"
+                assert outcomes[f"{name_class(path)}.{name}"] == "passed"
 
     with subtests.test("the cases of the quorum rule"):
         cases = [case for size in SIZES for case in distinct_cases(size)]

@@ -4,7 +4,6 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from aether_infra.cluster.access_lists import PUBLIC_ROUTES, AccessList
-from aether_infra.cluster.aether_versions import DEFAULT_RELEASE, DEFAULT_VERSION, Release
 from aether_infra.cluster.cluster import read_access_lists
 from aether_infra.config.checks import ENV_REFERENCE, Check, list_of
 from aether_infra.config.cluster_facts import ClusterFacts
@@ -25,16 +24,6 @@ def access_list(rules: AccessList) -> Check:
         suggest=rules.advise,
     )
     return list_of(entry, maximum=rules.max_entries)
-
-
-def explain_missing_repairs(release: Release, *, repairs: bool) -> str:
-    """Why the settings rule out the repairs, and the remedy, as the end of a sentence; empty if they do not."""
-    if release.name != DEFAULT_RELEASE.name:
-        needed = f"Aether {DEFAULT_VERSION}"
-        return f"needs the repairs of {needed}, but the nodes run {release.name}: remove it, or use {needed}"
-    if not repairs:
-        return LACKS_REPAIRS
-    return ""
 
 
 def find_access_warnings(facts: ClusterFacts) -> Iterator[Problem]:

@@ -14,7 +14,7 @@ from aether_infra.cluster.dialects import ALPHA
 from aether_infra.cluster.networks import NOBODY
 from aether_infra.cluster.request_limit import TIMEOUT_VARIABLE
 from aether_infra.cluster.tokens import contains_token
-from aether_infra.config.access_checks import explain_missing_repairs
+from aether_infra.config.access_checks import LACKS_REPAIRS
 from aether_infra.config.authentication import find_authentication_errors
 from aether_infra.config.cluster_facts import ClusterFacts
 from aether_infra.config.database_checks import find_database_errors, find_missing_jdbc_modes
@@ -95,14 +95,13 @@ def _check_variables(facts: ClusterFacts) -> Iterator[Problem]:
 @safeguard
 def _check_request_limit(facts: ClusterFacts) -> Iterator[Problem]:
     cluster = facts.cluster
-    reason = explain_missing_repairs(cluster.release, repairs=cluster.repairs)
-    if cluster.max_concurrent_requests and reason:
-        yield Problem("cloud.max_concurrent_requests", reason)
+    if cluster.max_concurrent_requests and not cluster.repairs:
+        yield Problem("cloud.max_concurrent_requests", LACKS_REPAIRS)
     if (seconds := cluster.variables.get(TIMEOUT_VARIABLE)) is None:
         return
     path = f"cloud.environment.{TIMEOUT_VARIABLE}"
-    if reason:
-        yield Problem(path, reason)
+    if not cluster.repairs:
+        yield Problem(path, LACKS_REPAIRS)
     # Java would ignore any other value, or read it as an octal number.
     elif not contains_token(seconds) and not re.fullmatch(r"[1-9][0-9]{0,7}", seconds):
         yield Problem(path, 'must be a whole number of seconds, such as "125"')

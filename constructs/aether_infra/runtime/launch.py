@@ -5,8 +5,14 @@ from typing import Final
 import tomli_w
 
 from aether_infra.cluster.cluster import AetherCluster, configured_variables
-from aether_infra.cluster.node_settings import APPLICATIONS_PATH, merge_settings, move_certificates
+from aether_infra.cluster.node_settings import (
+    APPLICATIONS_PATH,
+    FORWARD_MARGIN_SECONDS,
+    merge_settings,
+    move_certificates,
+)
 from aether_infra.cluster.ports import HealthCheck
+from aether_infra.cluster.request_limit import LIMIT_VARIABLE, TIMEOUT_VARIABLE
 
 SPLIT_TIMEOUT: Final = "90s"
 """How long a node keeps its state without a quorum. After that it exits, so this must outlast a short network cut."""
@@ -44,6 +50,9 @@ def render_environment(cluster: AetherCluster, peers: str, node_id: str | None =
     }
     if health.unhealthy_threshold > HealthCheck().unhealthy_threshold:
         variables["AETHER_INFRA_DRAIN_CHECKS"] = str(health.unhealthy_threshold + 1)
+    if cluster.max_concurrent_requests:
+        variables[LIMIT_VARIABLE] = str(cluster.max_concurrent_requests)
+        variables[TIMEOUT_VARIABLE] = str(cluster.idle_timeout_seconds + FORWARD_MARGIN_SECONDS)
     own = {name: value for name, value in variables.items() if value}
     return dict(sorted({**own, **configured_variables(cluster)}.items()))
 

@@ -10,7 +10,6 @@ import argparse
 import itertools
 import os
 import random
-import re
 import shutil
 import signal
 import subprocess
@@ -25,6 +24,7 @@ from typing import Any
 import local_cluster
 import stacks
 import urllib3
+from cpu_quota import limit_cpu
 from local_cluster import OPERATOR_KEY, WORK, Node, containers, log
 from rejoining_traffic import Readers, Writer
 
@@ -58,16 +58,6 @@ def read_status(node: Node) -> dict[str, Any]:
 
 def read_voters(node: Node) -> set[str]:
     return set(read_status(node).get("voterReconfiguration", {}).get("installedVoters", ()))
-
-
-def limit_cpu(name: str, cpus: float) -> list[str]:
-    """Create a control group of version 1 or 2, and return a command that executes its arguments there."""
-    quota = round(cpus * 100_000)
-    version_1 = re.search(r"(?m)^\d+:cpu(?:,\w+)?:/(.*)", Path("/proc/self/cgroup").read_text("utf-8"))
-    group = Path("/sys/fs/cgroup", f"cpu/{version_1[1]}" if version_1 else "", name)
-    group.mkdir(exist_ok=True)
-    (group / ("cpu.cfs_quota_us" if version_1 else "cpu.max")).write_text(str(quota))
-    return ["sh", "-c", f'echo $$ >{group}/cgroup.procs && exec "$@"', "sh"]
 
 
 class RejoiningCluster(local_cluster.Cluster):

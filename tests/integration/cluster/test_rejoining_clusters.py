@@ -10,6 +10,7 @@ import pytest
 from bare_nodes import build_application
 from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps
 from feature_builds import Till, build_club, build_journal, build_other
+from floods import build_work
 
 from aether_infra.cluster.aether_versions import RC4_RELEASE
 
@@ -128,6 +129,31 @@ def test_releases_and_rollbacks_fail_no_request_and_lose_no_event(subtests, writ
 def test_every_interrupted_release_ends_with_one_version(subtests, write, sell):
     faults = ["broken", "kill_cli=Starting", "kill_cli=Saving", "kill_releasing_leader", "large"]
     run_steps(subtests, "releasing_cluster.py", write("till"), "start", sell, *faults, "close", jar=NODE_JAR)
+
+
+@pytest.fixture
+def flood(subtests, write, tmp_path):
+    def run(*steps, settings=(), java=SHARED_HOST):
+        start = ["limit=0.5", "start", f"release={build_work(tmp_path)}", "write", "warm_up"]
+        stack = write("flooded", "--staging", *settings, java=java)
+        run_steps(subtests, "flooded_cluster.py", stack, *start, *steps, jar=NODE_JAR)
+
+    return run
+
+
+def test_floods_are_served_at_capacity_by_three_voters(flood):
+    floods = [f"flood={task}x{factor}" for task in ("pool-200", "promise-40") for factor in (2, 4, 8)]
+    flood(*floods, "report")
+
+
+def test_batch_jobs_and_healthy_loads_lose_no_request_on_three_nodes(flood):
+    flood(
+        "batch=pool-200", "batch=promise-40", "healthy", settings=["--set=cloud.max_concurrent_requests=1000"]
+    )
+
+
+def test_without_shedding_a_flood_costs_the_quorum(flood):
+    flood("succumb", java=f"{SHARED_HOST} -Daether-infra.repairs=omit=shedding")
 
 
 @pytest.mark.parametrize(

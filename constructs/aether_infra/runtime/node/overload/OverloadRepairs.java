@@ -8,6 +8,6 @@ public final class OverloadRepairs {
     private OverloadRepairs() {}
 
     public static List<Repair> list() {
-        return List.of();
+        return List.of(new Shedding(), new ConnectionLimits());
     }
 }

@@ -40,6 +40,7 @@ public final class Patcher {
     /// The new content of each changed class, by its internal name.
     private final Map<String, byte[]> changed = new LinkedHashMap<>();
     private final Set<Class<?>> hookClasses = new LinkedHashSet<>();
+    private final Set<Class<?>> opened = new LinkedHashSet<>();
 
     /// Calls a hook at the start of a void method. The hook gets the object and the method's arguments.
     public void before(String target, String method, Class<?> hooks) {
@@ -111,8 +112,17 @@ public final class Patcher {
         hookClasses.addAll(List.of(helpers));
     }
 
+    /// Lets the hooks use the private members in a package of the JDK, which any of its classes names.
+    public void open(Class<?> member) {
+        opened.add(member);
+    }
+
     /// Loads the changed classes now, so that nothing can fail after Aether has started.
     void install(Instrumentation jvm) throws ReflectiveOperationException {
+        for (var member : opened) {
+            var opens = Map.of(member.getPackageName(), Set.of(Patcher.class.getModule()));
+            jvm.redefineModule(member.getModule(), Set.of(), Map.of(), opens, Set.of(), Map.of());
+        }
         var remaining = new ConcurrentHashMap<>(changed);
         var transformer = new ClassFileTransformer() {
             @Override

@@ -17,6 +17,9 @@ record Launch(Settings settings, Keys keys, Path tmp, Path agent) {
         writePrivate(tmp.resolve("aether.toml"), renderSettings());
         writePrivate(tmp.resolve("api-keys"), keys.list());
         writePrivate(tmp.resolve("cluster-secret"), keys.secret());
+        if (settings.hasRepairs()) {
+            writePrivate(tmp.resolve(Requests.FILE), "0 0 0\n");
+        }
         if (!settings.text("MAVEN_USERNAME").isEmpty()) {
             writePrivate(Files.createDirectories(tmp.resolve(".m2")).resolve("settings.xml"), renderMavenSettings());
         }

@@ -29,6 +29,11 @@ final class Metrics {
             metrics.add("problem{cause=\"" + problem.word() + "\"}", status.problems.contains(problem));
         }
         status.cpuPercent.ifPresent(percent -> metrics.add("cpu_utilization", percent / 100.0));
+        status.requests.ifPresent(counts -> {
+            metrics.add("requests_total", counts.responses());
+            metrics.add("request_errors_total", counts.errors());
+            metrics.add("requests_shed_total", counts.shed());
+        });
         metrics.add("storage_writable", isStorageWritable);
         metrics.add("writes_failing", now.hasLasted(Condition.WRITES_FAIL, ELECTION_SECONDS));
         var applications = new TreeMap<>(status.applications);

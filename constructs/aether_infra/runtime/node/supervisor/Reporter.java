@@ -19,6 +19,7 @@ final class Reporter {
     private final Notes notes;
     private final Status status;
     private final Cpu cpu;
+    private final Requests requests = new Requests(Path.of("/tmp"));
     private final Clock sinceLogged = new Clock();
 
     Reporter(Settings settings, Aether aether, Addresses addresses, Volume volume, Notes notes, Status status) {
@@ -39,6 +40,8 @@ final class Reporter {
 
     private void report(Status.Round round) {
         volume.probe();
+        requests.observe();
+        status.requests = requests.counts();
         status.cpuPercent = cpu.measurePercent(round.joinedAt() > 0);
         status.isOverloaded = status.cpuPercent.orElse(0) >= OVERLOAD_PERCENT;
         var nodeMetrics = round.snapshot().own().has(Flag.VOTES) ? readNodeMetrics() : "";
@@ -65,6 +68,7 @@ final class Reporter {
         for (var problem : Problem.values()) {
             boolean isPresent = switch (problem) {
                 case OVERLOADED -> status.isOverloaded;
+                case SHEDDING -> requests.isShedding();
                 case APPLICATION_PORT -> round.gates().isServing() && !aether.applicationsRespond();
                 case MANAGEMENT_PORT -> now.is(Condition.LIVE) && now.hasLasted(Condition.SILENT, Timeouts.WRITE);
                 case DNS -> addresses.isDnsFailing();

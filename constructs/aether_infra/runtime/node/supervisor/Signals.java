@@ -11,6 +11,7 @@ import module java.base;
  *   <li>`draining` makes the repair `drain` close each connection after its next response, and fail a node port's check. A
  *       client would otherwise keep its connection after the node has left the load balancer.
  *   <li>`drained` makes that repair close the connections that are still idle.
+ *   <li>`rejecting` exists until the process has joined. A node with `max_concurrent_requests` then responds with 503.
  *   <li>`watchdog` is created by `start.sh`, which kills a supervisor that does not remove it.
  * </ul>
  */
@@ -35,6 +36,10 @@ final class Signals {
 
     void setJoined(boolean isJoined) {
         set("joined", isJoined);
+    }
+
+    void setRejecting(boolean isRejecting) {
+        set("rejecting", isRejecting);
     }
 
     void resetDrain() {

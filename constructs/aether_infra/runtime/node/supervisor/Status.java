@@ -43,6 +43,7 @@ final class Status {
     volatile String metrics = "";
     volatile OptionalInt cpuPercent = OptionalInt.empty();
     volatile boolean isOverloaded;
+    volatile Optional<Requests.Counts> requests = Optional.empty();
 
     /** The parts whose last round has failed because of a bug in the supervisor. */
     final Set<String> failingParts = ConcurrentHashMap.newKeySet();

@@ -80,6 +80,7 @@ final class Watcher {
 
     private void publish(Snapshot now, Gates next, String reason) {
         gates = next;
+        signals.setRejecting(now.own().phase() != Phase.JOINED);
         status.round = Optional.of(new Status.Round(now, gates, reason, run.joinedAt(), run.findings));
         signals.setJoined(gates.isJoined());
         signals.updateDrain(gates.isServing());

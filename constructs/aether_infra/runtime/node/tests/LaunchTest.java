@@ -90,6 +90,23 @@ final class LaunchTest {
         check(Files.exists(tmp.resolve("draining")) && !Files.exists(tmp.resolve("drained")), "the drain has not just begun");
     }
 
+    static void testANodeShedsLoadIfItRejectsOnePercentOfItsNewRequests(Path tmp) throws IOException {
+        var requests = new Requests(tmp);
+        requests.observe();
+        equal(Optional.empty(), requests.counts());
+        // The third line is from a new process, and the fourth is incomplete.
+        for (var line : List.of("1000 0 900\n", "1101 50 901\n", "5 1 0\n901\n", "9 9 9")) {
+            Files.writeString(tmp.resolve(Requests.FILE), line);
+            requests.observe();
+            check(!requests.isShedding(), line);
+        }
+        equal(Optional.of(new Requests.Counts(5, 1, 0)), requests.counts());
+        Files.writeString(tmp.resolve(Requests.FILE), "105 1 1\n");
+        requests.observe();
+        requests.observe();
+        check(requests.isShedding(), "a pause of the rejections has ended the problem");
+    }
+
     static void testTheHealthPortHasAPathOnlyWhileItsConditionHolds() throws IOException {
         var status = new Status();
         var server = new HealthPort(status).start(0);
@@ -100,6 +117,7 @@ final class LaunchTest {
             var round = new Status.Round(new Scene(3).snapshot(), new Gates(true, true, false), "", 1, new Status.Findings());
             status.round = Optional.of(round);
             status.problems = Set.of(Problem.DATA_HUNG);
+            status.requests = Optional.of(new Requests.Counts(9, 1, 4));
             status.metrics = Metrics.format(status, round, 2, true);
             for (var path : List.of("/serving", "/member", "/data-hung")) {
                 port.get(path, 60);
@@ -109,6 +127,7 @@ final class LaunchTest {
             }
             var lines = port.get("/metrics.txt", 60).lines().toList();
             check(lines.containsAll(List.of("aether_infra_joined 1", "aether_infra_core_nodes_seen 3", "aether_infra_restarts_total 2",
+                    "aether_infra_requests_total 9", "aether_infra_request_errors_total 1", "aether_infra_requests_shed_total 4",
                     "aether_infra_problem{cause=\"data-hung\"} 1")), lines);
         } finally {
             server.stop(0);

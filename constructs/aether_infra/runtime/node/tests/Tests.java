@@ -9,10 +9,10 @@ import module java.base;
 final class Tests {
     private Tests() {}
 
-    /** The arguments are a temporary directory and the classes. */
+    /** The arguments are a temporary directory and the classes' full names. */
     static void main(String[] arguments) throws ReflectiveOperationException, IOException {
         for (var name : List.of(arguments).subList(1, arguments.length)) {
-            for (var method : Class.forName("aetherinfra.supervisor." + name).getDeclaredMethods()) {
+            for (var method : Class.forName(name).getDeclaredMethods()) {
                 if (method.getName().startsWith("test")) {
                     IO.println(name + "." + method.getName() + "\t" + run(method, Path.of(arguments[0])));
                 }
@@ -23,6 +23,7 @@ final class Tests {
 
     private static String run(Method method, Path temporary) throws ReflectiveOperationException, IOException {
         try {
+            method.setAccessible(true);
             method.invoke(null, method.getParameterCount() == 0 ? new Object[0] : new Object[] {Files.createTempDirectory(temporary, "")});
             return "passed";
         } catch (InvocationTargetException error) {
