@@ -13,7 +13,9 @@ import org.pragmatica.aether.environment.ClusterName;
 import org.pragmatica.aether.node.AetherNode;
 import org.pragmatica.aether.node.AetherNodeConfig;
 import org.pragmatica.aether.slice.kvstore.AetherKey;
+import org.pragmatica.aether.slice.kvstore.AetherValue.AutoHealStateValue;
 import org.pragmatica.aether.slice.kvstore.AetherValue.ClusterConfigValue;
+import org.pragmatica.aether.slice.kvstore.AetherValue.TopologyEntry;
 import org.pragmatica.cluster.state.kvstore.KVCommand;
 import org.pragmatica.cluster.state.kvstore.LeaderKey;
 import org.pragmatica.cluster.state.kvstore.LeaderValue;
@@ -119,8 +121,13 @@ public final class LoneNode {
 
     /** Lets a stream accept a record without a second copy. */
     private static void confirmAlone(AetherNode node) throws InterruptedException {
+        // A stream needs three desired core nodes, and with none the node would be surplus. Nothing may create the other two.
+        var healing = AetherKey.AutoHealStateKey.SINGLETON;
+        commit(node, new KVCommand.Put(healing, new AutoHealStateValue(false, "lone node", System.currentTimeMillis())),
+            () -> node.kvStore().get(healing).isPresent());
+        var topology = List.of(new TopologyEntry("solo", "core", 3));
         var settings = new ClusterConfigValue(Option.some("[replication]\nconfirmation_factor = 1\n"),
-            System.getenv("AETHER_CLUSTER_NAME"), "1.0.0", List.of(), 1, 1, "solo", 1, System.currentTimeMillis());
+            System.getenv("AETHER_CLUSTER_NAME"), "1.0.0", topology, 1, 1, "solo", 1, System.currentTimeMillis());
         var key = AetherKey.ClusterConfigKey.CURRENT;
         commit(node, new KVCommand.Put(key, settings), () -> node.kvStore().get(key).isPresent());
     }
