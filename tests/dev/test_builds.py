@@ -3,6 +3,7 @@
 import os
 import shutil
 from itertools import count
+from math import ceil
 from types import SimpleNamespace
 
 import pytest
@@ -33,7 +34,7 @@ def wait(request, target, monkeypatch):
 
     def wait(seconds):
         found = []
-        for _ in range(2 * seconds + 1):
+        for _ in range(ceil(2 * seconds) + 1):
             if build := builds.poll():
                 found += [each.content for each in build[1]]
             clock.now += 0.5

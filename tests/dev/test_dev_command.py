@@ -26,7 +26,7 @@ from aether_infra.applications.node_jvms import read_jvms
 from aether_infra.applications.packing import pack_jar
 from aether_infra.cli import dev
 from aether_infra.cli.main import run
-from aether_infra.dev import build_watcher, local_node, node_keys
+from aether_infra.dev import alpha, build_watcher, local_node, node_keys
 from aether_infra.errors import CommandError
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.remote.member_list import read_membership
@@ -438,7 +438,7 @@ def test_nothing_is_deployed_unless_the_node_is_right(behavior, code, message, c
 
 
 def test_a_wrong_jar_is_named_even_if_the_node_exits_before_the_first_check(computer, capsys, monkeypatch):
-    monkeypatch.setattr(local_node.LocalNode, "_find_time_on_duty", lambda self: self._process.wait(30) and 0)
+    monkeypatch.setattr(alpha.AlphaNode, "_find_time_on_duty", lambda self: self._process.wait(30) and 0)
     assert computer.run(repairs=["loaded", "unknown class"], exits=1) == 1
     assert "[2J\nerror: the repairs do not fit the node's JAR: unknown class" in capsys.readouterr().err
 

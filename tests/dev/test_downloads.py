@@ -10,6 +10,7 @@ import pytest
 from aether_server import serve_on_loopback
 
 from aether_infra.applications.packing import pack_jar
+from aether_infra.cluster.aether_versions import RC4_VERSION
 from aether_infra.dev import downloads
 from aether_infra.dev.downloads import find_jdbc_driver, find_node_jar
 from aether_infra.errors import CommandError, UsageError
@@ -41,17 +42,17 @@ def published(tmp_path, monkeypatch):
 
 
 def test_the_node_jar_is_downloaded_once_with_progress(published, capsys):
-    path = find_node_jar()
+    path = find_node_jar(RC4_VERSION)
     assert "  1 of 2 MiB\n" in capsys.readouterr().err
     published.clear()
-    assert find_node_jar() == path
+    assert find_node_jar(RC4_VERSION) == path
     assert path.read_bytes() == NODE
 
 
 @pytest.mark.usefixtures("published")
 def test_a_truncated_jar_in_the_cache_is_replaced():
-    find_node_jar().write_bytes(NODE[:100])
-    assert find_node_jar().read_bytes() == NODE
+    find_node_jar(RC4_VERSION).write_bytes(NODE[:100])
+    assert find_node_jar(RC4_VERSION).read_bytes() == NODE
 
 
 @pytest.mark.parametrize(
@@ -70,20 +71,20 @@ def test_a_failed_download_keeps_no_jar_and_its_remedy_works(
     if content:
         published[path] = content
     with pytest.raises(CommandError, match=f"(?s){cause}.*set AETHER_NODE_JAR"):
-        find_node_jar()
+        find_node_jar(RC4_VERSION)
     assert not list(tmp_path.rglob("*.jar*"))
     (tmp_path / "own.jar").write_bytes(NODE)
     monkeypatch.setenv("AETHER_NODE_JAR", str(tmp_path / "own.jar"))
-    assert find_node_jar().read_bytes() == NODE
+    assert find_node_jar(RC4_VERSION).read_bytes() == NODE
 
 
 def test_no_jar_is_requested_without_a_checksum(published, capsys):
     published["/SHA256SUMS"] = b"<html>Sign in</html>"
     with pytest.raises(CommandError, match="login page"):
-        find_node_jar()
+        find_node_jar(RC4_VERSION)
     assert "aether-node.jar" not in capsys.readouterr().err
     published["/SHA256SUMS"] = CHECKSUMS.encode()
-    assert find_node_jar().read_bytes() == NODE
+    assert find_node_jar(RC4_VERSION).read_bytes() == NODE
 
 
 @pytest.mark.usefixtures("published")
@@ -98,7 +99,7 @@ def test_a_dropped_connection_is_not_blamed_on_the_checksum(rest, tmp_path, monk
             connection.recv(65536)
             connection.sendall(b"HTTP/1.1 200 OK\r\n" + rest)
 
-    node = find_node_jar()
+    node = find_node_jar(RC4_VERSION)
     with socket.create_server(("127.0.0.1", 0)) as server, monkeypatch.context() as patch:
         patch.setattr(downloads, "DRIVER_URL", f"http://127.0.0.1:{server.getsockname()[1]}/driver.jar")
         threading.Thread(target=respond, daemon=True).start()
@@ -112,11 +113,11 @@ def test_a_dropped_connection_is_not_blamed_on_the_checksum(rest, tmp_path, monk
 def test_an_unreachable_server_and_an_unwritable_cache_are_told_apart(tmp_path, monkeypatch):
     monkeypatch.setattr(downloads, "DOWNLOADS_URL", (tmp_path / "nothing").as_uri())
     with pytest.raises(CommandError, match="cannot download"):
-        find_node_jar()
+        find_node_jar(RC4_VERSION)
     (tmp_path / "file").touch()
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "file"))
     with pytest.raises(CommandError, match="cannot write to"):
-        find_node_jar()
+        find_node_jar(RC4_VERSION)
 
 
 @pytest.mark.parametrize(
@@ -129,11 +130,11 @@ def test_the_variable_must_name_a_node(content, cause, tmp_path, monkeypatch):
         (tmp_path / "own.jar").write_bytes(content)
     monkeypatch.setenv("AETHER_NODE_JAR", str(tmp_path / "own.jar"))
     with pytest.raises(UsageError, match=cause):
-        find_node_jar()
+        find_node_jar(RC4_VERSION)
 
 
 def test_the_driver_is_downloaded_or_saved_by_hand(published):
-    node = find_node_jar()
+    node = find_node_jar(RC4_VERSION)
     (driver,) = find_jdbc_driver(node)
     assert driver.read_bytes() == DRIVER
     driver.unlink()

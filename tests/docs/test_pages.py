@@ -77,12 +77,13 @@ def test_contributor_guides_refer_to_existing_code(guide: str) -> None:
 
 def test_pages_and_examples_name_the_default_release() -> None:
     assert f"otherwise {DEFAULT_RELEASE.name} |" in (ROOT / "docs/configuration.md").read_text("utf-8")
-    rc4_page = ROOT / "docs/rc4.md"
+    rc4_pages = (ROOT / "docs/rc4.md", ROOT / "docs/rc4-builds.md")
     paths = (*PAGES, *ROOT.glob("apps/**/*.toml"), *ROOT.glob("apps/*.py"))
-    texts = [path.read_text("utf-8") for path in paths if path != rc4_page]
+    texts = [path.read_text("utf-8") for path in paths if path not in rc4_pages]
     image = re.compile(r"ghcr\.io/pragmaticalabs/aether-node:[\w.-]+")
     assert set(image.findall("".join(texts))) == {DEFAULT_IMAGE}
-    assert set(image.findall(rc4_page.read_text("utf-8"))) == {DEFAULT_IMAGE.replace("alpha", "rc4")}
+    for page in rc4_pages:
+        assert set(image.findall(page.read_text("utf-8"))) == {DEFAULT_IMAGE.replace("alpha", "rc4")}
 
 
 def test_readme_code_is_an_excerpt_of_the_example() -> None:

@@ -3,7 +3,6 @@
 import bz2
 import json
 import re
-from pathlib import Path
 
 import pytest
 from cdktf import App, Testing
@@ -91,10 +90,3 @@ def test_init_writes_a_valid_file(options, tmp_path, monkeypatch, capsys):
     assert run(["init", "--yes", "--image", IMAGE, *options.split()]) == 0
     assert load_config("aether.toml").release == RC4_RELEASE
     assert "warning: cloud.image" not in capsys.readouterr().err
-
-
-def test_init_names_the_option_that_cannot_work(tmp_path, monkeypatch, capsys):
-    monkeypatch.chdir(tmp_path)
-    assert run(["init", "--cloud", "aws", "--yes", "--image", IMAGE, "--demo"]) == 2
-    assert "omit --demo" in capsys.readouterr().err
-    assert not [*Path().iterdir()]

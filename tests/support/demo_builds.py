@@ -13,10 +13,12 @@ CANNOT_START = {b"Slice-Class: demo.HelloFactory": b"Slice-Class: demo.NoFactory
 REJECTED = {b"Envelope-Version: ": b"Envelope-Version: 99"}
 
 
-def build_demo(word: str = "Hello", changes: Mapping[bytes, bytes] = {}, padding: bytes = b"") -> bytes:
+def build_demo(
+    word: str = "Hello", changes: Mapping[bytes, bytes] = {}, padding: bytes = b"", demo: Path = DEMO
+) -> bytes:
     """The demo's JAR with another greeting of five letters, and with changes to its manifest."""
-    with zipfile.ZipFile(DEMO / JAR) as demo:
-        files = {name: demo.read(name) for name in demo.namelist()}
+    with zipfile.ZipFile(demo / JAR) as jar:
+        files = {name: jar.read(name) for name in jar.namelist()}
     assert len(word) == len("Hello")
     files["demo/Hello.class"] = files["demo/Hello.class"].replace(b"Hello, \x01!", f"{word}, \x01!".encode())
     for old, new in changes.items():

@@ -7,6 +7,8 @@ import shlex
 from pathlib import Path
 from typing import Final
 
+from aether_infra.cluster.aether_versions import RC4_RELEASE, Release
+
 _PACKAGE: Final = Path(__file__).resolve().parents[1]
 ROOT: Final = _PACKAGE / "bundled" if (_PACKAGE / "bundled").is_dir() else _PACKAGE.parents[1]
 """An editable installation reads the files from its checkout."""
@@ -21,6 +23,7 @@ REFERENCE_FILES: Final = (
 NODE_IMAGE: Final = ROOT / "images/node-image"
 """The build context of the patched image."""
 DEMO: Final = ROOT / "apps/demo"
+RC4_DEMO: Final = ROOT / "apps/demo-rc4"
 DEMO_APPLICATION: Final = ("demo-hello-1.0.0.jar", "blueprint.toml")
 """The demo's built files, which can be deployed without Java or Maven."""
 
@@ -37,11 +40,16 @@ def _is_for_sphinx(path: Path) -> bool:
     return is_output or path.read_bytes().startswith(b"```{include}")
 
 
-def read_demo() -> dict[Path, bytes]:
+def find_demo(release: Release) -> Path:
+    """The directory of the demo that a release's nodes can load."""
+    return RC4_DEMO if release.name == RC4_RELEASE.name else DEMO
+
+
+def read_demo(demo: Path = DEMO) -> dict[Path, bytes]:
     """The demo's built files, sources and `pom.xml`, by relative path."""
-    built = [DEMO / name for name in DEMO_APPLICATION]
-    sources = sorted(path for path in (DEMO / "src").rglob("*") if path.is_file())
-    return {path.relative_to(DEMO): path.read_bytes() for path in [*built, DEMO / "pom.xml", *sources]}
+    built = [demo / name for name in DEMO_APPLICATION]
+    sources = sorted(path for path in (demo / "src").rglob("*") if path.is_file())
+    return {path.relative_to(demo): path.read_bytes() for path in [*built, demo / "pom.xml", *sources]}
 
 
 def suggest_application(directory: Path) -> str:

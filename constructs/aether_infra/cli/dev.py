@@ -14,20 +14,21 @@ from attrs import frozen
 from aether_infra.applications.bug_checks import ALLOW_DEFECTS
 from aether_infra.applications.jars import base_of
 from aether_infra.applications.transaction import START_SECONDS
-from aether_infra.cli.bundled import DEMO, DEMO_APPLICATION
+from aether_infra.cli.bundled import DEMO_APPLICATION, find_demo
 from aether_infra.cli.dev_output import print_access, print_release
 from aether_infra.cli.options import FILE
 from aether_infra.cli.terminal import echo
-from aether_infra.cluster.aether_versions import DEFAULT_VERSION
-from aether_infra.dev import databases, local_node, local_variables, node_keys
+from aether_infra.cluster.aether_versions import DEFAULT_RELEASE, Release
+from aether_infra.dev import alpha, databases, local_node, local_variables, node_keys
 from aether_infra.dev.advice import LOCAL_URL
 from aether_infra.dev.applications import check_separate, group_paths
+from aether_infra.dev.build_checks import BuildChecks
 from aether_infra.dev.build_watcher import Build, Builds
 from aether_infra.dev.deployer import Deployer
 from aether_infra.dev.downloads import find_jdbc_driver, find_node_jar
 from aether_infra.dev.jdk import find_java
 from aether_infra.dev.launch import Launch, list_ignored_variables
-from aether_infra.dev.local_node import check_ports, choose_ports, run_node
+from aether_infra.dev.local_node import LocalNode, check_ports, choose_ports, run_node
 from aether_infra.dev.local_settings import LocalSettings, read_settings
 from aether_infra.errors import ConfigError, UsageError
 from aether_infra.messages.progress import report
@@ -35,7 +36,7 @@ from aether_infra.provisioning.project_directory import find_parent_config
 from aether_infra.remote.executables import handle_signals
 from aether_infra.synth import DEFAULT_CONFIG, FleetError, find_configs
 
-POLL_SECONDS: Final = 0.2
+POLL_SECONDS: Final = 0.05
 STOP_SIGNALS: Final = ("SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT")
 PORT: Final = click.IntRange(1, 65535)
 READY: Final = "Ready"
@@ -113,7 +114,9 @@ READY: Final = "Ready"
     is_flag=True,
     help="Only warn of new defects in migrations, route parameters and missing classes.",
 )
-def command(*, paths: Sequence[Path], start_timeout: float, allows_defects: bool, **options: Any) -> None:
+def command(
+    *, paths: Sequence[Path], config: Path | None, start_timeout: float, allows_defects: bool, **options: Any
+) -> None:
     r"""Run applications on one real node on this computer, until you press Ctrl-C. It needs only JDK 25.
 
     \b
@@ -128,18 +131,24 @@ def command(*, paths: Sequence[Path], start_timeout: float, allows_defects: bool
     The node listens only on loopback. It takes the public routes, CORS origins and [app-http] settings from
     aether.toml, but no database, secret or key. Its JAR is downloaded once, unless $AETHER_NODE_JAR names one.
     """
-    applications = [Builds(each) for each in group_paths(paths or [DEMO / name for name in DEMO_APPLICATION])]
+    config = _find_config(config)
+    release = alpha.read_release(config)
+    demo = [find_demo(release or DEFAULT_RELEASE) / name for name in DEMO_APPLICATION]
+    applications = [Builds(each) for each in group_paths(paths or demo)]
     errors: list[ConfigError] = []
     first_builds = _read_first_builds(applications, errors)
+    release = release or alpha.find_sdk(first_builds)
+    node_class = alpha.AlphaNode if release is DEFAULT_RELEASE else LocalNode
     with _stop_on_signals():
-        launch = _prepare_launch(_NodeOptions(**options), errors)
-        report(f"Starting Aether {DEFAULT_VERSION}{'' if paths else ' with the demo'}")
-        with run_node(launch, start_timeout) as node:
+        launch, checks = _prepare_launch(
+            _NodeOptions(release=release, config=config, **options), first_builds, errors
+        )
+        report(f"Starting Aether {launch.version}{'' if paths else ' with the demo'}")
+        with run_node(launch, node_class, start_timeout) as node:
             print_access(node, launch)
-            datasources = databases.list_datasources(launch.databases)
             deployers = []
             for build in first_builds:
-                deployer = Deployer(node, base_of(build[0].id), datasources, start_timeout, allows_defects)
+                deployer = Deployer(node, base_of(build[0].id), checks, start_timeout, allows_defects)
                 print_release(deployer.deploy(build), node.application_url, launch)
                 deployers.append(deployer)
             echo(READY)
@@ -155,6 +164,7 @@ def command(*, paths: Sequence[Path], start_timeout: float, allows_defects: bool
 class _NodeOptions:
     """The command's options that configure the node."""
 
+    release: Release
     config: Path | None
     port: int | None
     debug_port: int | None
@@ -184,27 +194,37 @@ def _read_first_builds(applications: Sequence[Builds], errors: list[ConfigError]
     return builds
 
 
-def _prepare_launch(options: _NodeOptions, errors: list[ConfigError]) -> Launch:
+def _prepare_launch(
+    options: _NodeOptions, builds: Sequence[Build], errors: list[ConfigError]
+) -> tuple[Launch, BuildChecks]:
     """Check all input before anything is downloaded. Raises a FleetError that also lists the earlier `errors`."""
+    launch_class = alpha.AlphaLaunch if options.release is DEFAULT_RELEASE else Launch
     given, variable_errors = local_variables.read_variables(options.variable_files, options.assignments)
     errors += variable_errors
+    database_table = settings = None
     with _collect(errors):
         database_table = databases.parse_databases(options.database_urls)
     with _collect(errors):
         local_keys = node_keys.LocalKeys.choose(options.admin_key, options.client_key, options.roles)
     port = options.port
     with _collect(errors):
-        settings = _load_settings(options.config, given)
+        settings = _load_settings(options.config, given, options.release)
         port = port or settings.port
     with _collect(errors):
         check_ports({"--port": port, "--debug-port": options.debug_port})
+    if database_table is None or settings is None:
+        raise FleetError(errors)
+    checks = BuildChecks(launch_class.dialect, settings.tables, database_table)
+    for build in builds:
+        with _collect(errors):
+            checks.check(build)
     if errors:
         raise FleetError(errors)
     _note_differences(options, settings, given)
     java = find_java()
-    jar = find_node_jar()
+    jar = find_node_jar(launch_class.version)
     driver = find_jdbc_driver(jar) if databases.uses_jdbc(database_table) else []
-    return Launch(
+    launch = launch_class(
         java=java,
         class_path=[jar, *driver],
         ports=choose_ports(port or settings.port, options.debug_port),
@@ -214,6 +234,7 @@ def _prepare_launch(options: _NodeOptions, errors: list[ConfigError]) -> Launch:
         variables=given,
         debug_port=options.debug_port,
     )
+    return launch, checks
 
 
 def _note_differences(options: _NodeOptions, settings: LocalSettings, given: Collection[str]) -> None:
@@ -244,11 +265,10 @@ def _find_config(config: Path | None) -> Path | None:
     return first
 
 
-def _load_settings(config: Path | None, given: Mapping[str, str]) -> LocalSettings:
-    path = _find_config(config)
+def _load_settings(path: Path | None, given: Mapping[str, str], release: Release) -> LocalSettings:
     if not path:
         return LocalSettings()
-    settings = read_settings(path, given)
+    settings = read_settings(path, given, release)
     ignored = f", except for {', '.join(settings.ignored)}" if settings.ignored else ""
     report(f"note: using {path}{ignored}")
     for warning in settings.warnings:

@@ -18,10 +18,10 @@ from uuid import uuid4
 import click
 import tomli_w
 
-from aether_infra.cli.bundled import ROOT, read_demo
+from aether_infra.cli.bundled import ROOT, find_demo, read_demo
 from aether_infra.cli.options import CLOUD_NAME, FILE, load_preflight, output_option
 from aether_infra.clouds import CLOUDS, SECTIONS, load_config_text
-from aether_infra.cluster.aether_versions import DEFAULT_IMAGE, DEFAULT_RELEASE
+from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
 from aether_infra.cluster.names import explain_cluster_name
 from aether_infra.cluster.networks import is_private
 from aether_infra.config.aether_config import AetherConfig
@@ -111,7 +111,6 @@ def command(
     """
     if output.exists() and not force:
         raise click.UsageError(f"{output} exists: choose another file with -o, or overwrite it with --force")
-    demo_files = plan_demo(output.parent / "demo", force=force) if demo else {}
     ask = sys.stdin.isatty() and not yes
     cloud = choose_cloud(cloud, staging=staging, database=database, ask=ask)
     class_ = SECTIONS[cloud]()
@@ -133,10 +132,7 @@ def command(
         given |= ask_for_domain()
     access = choose_access(class_, preflight, str(compute), given, admin_cidr, ask=ask)
     config = build_config(cloud, keep_management_private(cloud, access, given) | given)
-    if demo and config.release.name != DEFAULT_RELEASE.name:
-        raise click.UsageError(
-            f"the demo cannot run on Aether {config.release.name}: omit --demo, or use the default image"
-        )
+    demo_files = plan_demo(find_demo(config.release), output.parent / "demo", force=force) if demo else {}
     write_files(output, config, demo_files)
     print_next_steps(output, config, cloud)
 
@@ -270,9 +266,9 @@ def keep_management_private(
     return dict(access)
 
 
-def plan_demo(directory: Path, *, force: bool) -> dict[Path, bytes]:
+def plan_demo(source: Path, directory: Path, *, force: bool) -> dict[Path, bytes]:
     """Return the files of the demo application by their paths in a directory, if all of them can be written."""
-    found = {directory / path: content for path, content in read_demo().items()}
+    found = {directory / path: content for path, content in read_demo(source).items()}
     for parent in sorted({parent for path in found for parent in path.parents}):
         if parent.is_file():
             raise click.UsageError(f"{parent} is a file: move it, or omit --demo")

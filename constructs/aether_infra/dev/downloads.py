@@ -14,7 +14,6 @@ from urllib.error import HTTPError
 from urllib.request import urlopen
 
 from aether_infra.applications.jars import ZIP_ERRORS
-from aether_infra.cluster.aether_versions import DEFAULT_VERSION
 from aether_infra.config.home import find_cache_directory
 from aether_infra.errors import CommandError, UsageError
 from aether_infra.messages.progress import report
@@ -22,7 +21,7 @@ from aether_infra.messages.progress import report
 NODE_JAR_VARIABLE: Final = "AETHER_NODE_JAR"
 NODE_JAR: Final = "aether-node.jar"
 MAIN_CLASS: Final = "org.pragmatica.aether.Main"
-DOWNLOADS_URL: Final = f"https://github.com/pragmaticalabs/pragmatica/releases/download/v{DEFAULT_VERSION}"
+DOWNLOADS_URL: Final = "https://github.com/pragmaticalabs/pragmatica/releases/download/v{version}"
 """It has the JAR and `SHA256SUMS`. Source: `.github/workflows/release.yml` in that repository."""
 DRIVER_URL: Final = (
     "https://repo.maven.apache.org/maven2/org/postgresql/postgresql/42.7.15/postgresql-42.7.15.jar"
@@ -38,7 +37,7 @@ class DownloadError(Exception):
     """A file cannot be downloaded or saved."""
 
 
-def find_node_jar() -> Path:
+def find_node_jar(version: str) -> Path:
     """Return `$AETHER_NODE_JAR`, or else Aether's official JAR in the cache.
 
     Raises:
@@ -52,14 +51,15 @@ def find_node_jar() -> Path:
                 f"{NODE_JAR_VARIABLE} names {own}, which {problem}. To download the JAR, unset it"
             )
         return Path(own).resolve()
-    jar = find_cache_directory().resolve() / f"aether-{DEFAULT_VERSION}" / NODE_JAR
+    jar = find_cache_directory().resolve() / f"aether-{version}" / NODE_JAR
+    release_url = DOWNLOADS_URL.format(version=version)
     checksums = jar.with_name("SHA256SUMS")
     try:
         if not _is_intact(jar, _read_checksum(checksums)):
-            _download(f"{DOWNLOADS_URL}/{NODE_JAR}", jar, _download_checksum(checksums))
+            _download(f"{release_url}/{NODE_JAR}", jar, _download_checksum(release_url, checksums))
     except DownloadError as error:
         raise CommandError(
-            f"{error}\nTry again, or set {NODE_JAR_VARIABLE} to your own copy of {DOWNLOADS_URL}/{NODE_JAR}"
+            f"{error}\nTry again, or set {NODE_JAR_VARIABLE} to your own copy of {release_url}/{NODE_JAR}"
         ) from None
     return jar
 
@@ -92,8 +92,8 @@ def _read_checksum(checksums: Path) -> str:
     return ""
 
 
-def _download_checksum(checksums: Path) -> str:
-    url = f"{DOWNLOADS_URL}/{checksums.name}"
+def _download_checksum(release_url: str, checksums: Path) -> str:
+    url = f"{release_url}/{checksums.name}"
     _download(url, checksums)
     if checksum := _read_checksum(checksums):
         return checksum

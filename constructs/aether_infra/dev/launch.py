@@ -6,33 +6,36 @@ import shutil
 from collections.abc import Mapping, Sequence
 from importlib.resources import files
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, ClassVar, Final
 
 from attrs import frozen
 
-from aether_infra.bundle.archive import REPAIRS_JAR
+from aether_infra.cluster.aether_versions import RC4_RELEASE, RC4_VERSION, Release
 from aether_infra.cluster.api_keys import API_KEYS
 from aether_infra.cluster.cluster import AetherCluster
+from aether_infra.cluster.dialects import Dialect
 from aether_infra.cluster.ports import Ports
-from aether_infra.dev.downloads import MAIN_CLASS, NODE_JAR_VARIABLE
+from aether_infra.dev.downloads import NODE_JAR_VARIABLE
 from aether_infra.dev.jdk import JAVA_VARIABLES
 from aether_infra.dev.local_settings import LocalSettings
 from aether_infra.dev.node_keys import ADMIN_VARIABLE, CLIENT_VARIABLE, LocalKeys
 from aether_infra.remote.local_ports import LOOPBACK
+from aether_infra.runtime.bundle import NODE_JAR
+from aether_infra.runtime.features import ACCEPTANCE
+from aether_infra.runtime.launch import render_environment
+from aether_infra.runtime.routes import DIALECT
 
 NODE_ID: Final = "node-1"
 HEAP_MIB: Final = 1536
 DEV_JAR: Final = Path(__file__).with_name("dev-agent.jar")
-REPAIR_AGENT: Final = "repairs"
-STANDALONE_AGENT: Final = "standalone"
 DEV_AGENT: Final = "dev"
-AGENT_OPTIONS: Final = (
-    f"-javaagent:{REPAIRS_JAR.name}={REPAIR_AGENT}:{REPAIR_AGENT}.txt",
-    f"-javaagent:{DEV_JAR.name}={DEV_AGENT}.txt",
-    f"-javaagent:{REPAIRS_JAR.name}={STANDALONE_AGENT}:{STANDALONE_AGENT}.txt",
-    f"-javaagent:{REPAIRS_JAR.name}=metrics:metrics.txt",
+DEV_AGENT_OPTION: Final = f"-javaagent:{DEV_JAR.name}={DEV_AGENT}.txt"
+MAIN_CLASS: Final = "aetherinfra.lone.LoneNode"
+NODE_OPTIONS: Final = (
+    f"-javaagent:{NODE_JAR.name}=on",  # The repairs must load before any class of Aether.
+    DEV_AGENT_OPTION,
+    "-Daether-infra.single-copy=true",  # A stream would wait for a second node.
 )
-"""Each agent reports to `NAME.txt`. The repairs must load before any class of Aether."""
 SETTINGS_FILE: Final = "aether.toml"
 LOG_SETTINGS_FILE: Final = "log4j2.properties"
 INHERITED_VARIABLES: Final = ("SYSTEMROOT",)
@@ -55,13 +58,26 @@ JAVA_OPTIONS: Final = (
 DEBUG_OPTIONS: Final = (
     "-Daether.infra.transaction.idle.seconds=86400",  # A transaction looks abandoned at a breakpoint.
 )
-DIRECTORY_PROPERTIES: Final = ("aether-infra.drain", "java.io.tmpdir", "maven.repo.local", "user.home")
+DIRECTORY_PROPERTIES: Final = (
+    "aether-infra.drain",
+    "aether.state.dir",
+    "aether.storage.defaultRoot",
+    "java.io.tmpdir",
+    "maven.repo.local",
+    "user.home",
+)
 """With its own home, the node finds neither the user's Maven settings nor the credentials of a cloud."""
 
 
 @frozen(kw_only=True, repr=False)
 class Launch:
     """How to start a node."""
+
+    version: ClassVar[str] = RC4_VERSION
+    dialect: ClassVar[Dialect] = DIALECT
+    _release: ClassVar[Release] = RC4_RELEASE
+    _main_class: ClassVar[str] = MAIN_CLASS
+    _node_options: ClassVar[Sequence[str]] = NODE_OPTIONS
 
     java: Path
     class_path: Sequence[Path]
@@ -76,7 +92,7 @@ class Launch:
 
     def write_files(self, directory: Path) -> None:
         """Write the agents and the settings."""
-        for jar in (REPAIRS_JAR, DEV_JAR):
+        for jar in (NODE_JAR, DEV_JAR):
             shutil.copyfile(jar, directory / jar.name)
         (directory / SETTINGS_FILE).write_text(self._node_variables["NODE_SETTINGS"], "utf-8")
         (directory / LOG_SETTINGS_FILE).write_bytes(
@@ -91,10 +107,10 @@ class Launch:
             *JAVA_OPTIONS,
             *(f"-D{name}={directory}" for name in DIRECTORY_PROPERTIES),
             *self._debug_options,
-            *AGENT_OPTIONS,
+            *self._node_options,
             "--class-path",
             os.pathsep.join(map(str, self.class_path)),
-            MAIN_CLASS,
+            self._main_class,
             f"--config={SETTINGS_FILE}",
         ]
 
@@ -125,11 +141,17 @@ class Launch:
     @property
     def _node_variables(self) -> dict[str, str]:
         """Those of a core node with the same settings, so that the defaults are those of a cluster."""
-        tables = {**self.settings.tables, "cluster": {"environment": "local"}}
+        return render_environment(self._cluster, "", NODE_ID)
+
+    @property
+    def _cluster(self) -> AetherCluster:
+        table, key = ACCEPTANCE
+        tables = {**self.settings.tables, "cluster": {"environment": "local"}, table: {key: True}}
         if self.databases:
             tables["database"] = self.databases
-        cluster = AetherCluster(
+        return AetherCluster(
             name="dev",
+            release=self._release,
             ports=self.ports,
             heap_mib=HEAP_MIB,
             garbage_collector="g1",
@@ -137,7 +159,6 @@ class Launch:
             public_routes=self.settings.public_routes,
             cors_origins=self.settings.cors_origins,
         )
-        return cluster.environment(cluster.peers({NODE_ID: LOOPBACK}), NODE_ID)
 
 
 def list_ignored_variables() -> list[str]:

@@ -9,23 +9,18 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from aether_infra.applications.desired import write_key
-from aether_infra.cluster.aether_versions import DEFAULT_VERSION
-from aether_infra.cluster.jvm_report import format_repaired
 from aether_infra.cluster.ports import Ports
-from aether_infra.cluster.protocol import Key
-from aether_infra.dev.launch import DEV_AGENT, HEAP_MIB, NODE_ID, REPAIR_AGENT, STANDALONE_AGENT, Launch
+from aether_infra.dev.launch import DEV_AGENT, HEAP_MIB, Launch
 from aether_infra.errors import CommandError, ConfigError, Problem, UsageError
 from aether_infra.messages.progress import report
 from aether_infra.remote.local_ports import LOOPBACK, free_port, is_listening
 from aether_infra.remote.management_api import ApiError, ManagementApi, NoResponseError
-from aether_infra.remote.member_list import read_membership
 
 START_SECONDS: Final = 180
 """How long a node may take to start, unless `--start-timeout` allows more."""
@@ -44,7 +39,10 @@ FULL_HEAP_MIB: Final = HEAP_MIB * 6 // 10
 """The live data from which a restart is advised. The figure lags, and the next build needs room too."""
 LIVE_DATA: Final = re.compile(rb"(?m)^jvm_gc_live_data_size_bytes\S* (\S+)")
 HEAP_GROWS: Final = "Aether keeps a part of each build in memory"
-OTHER_VERSION: Final = f"It must be the JAR of Aether {DEFAULT_VERSION}"
+LEADS: Final = b"The lone node leads."
+"""The line that `LoneNode.java` prints once the node has bound all its ports, and accepts blueprints."""
+OTHER_BUILD_STATUS: Final = 78
+"""The exit status of a JVM in which a repair does not fit: see `Repairs.java`."""
 
 
 class NodeExitError(CommandError):
@@ -97,7 +95,7 @@ def _try_to_bind(port: int, kind: socket.SocketKind) -> str:
 
 
 @contextmanager
-def run_node(launch: Launch, start_seconds: float = 0) -> Iterator[LocalNode]:
+def run_node(launch: Launch, node_class: type[LocalNode], start_seconds: float = 0) -> Iterator[LocalNode]:
     """Yield a node that accepts deployments, and print its log. Raises a CommandError if it does not start."""
     with TemporaryDirectory(prefix="aether-dev-") as name:
         directory = Path(name).resolve()
@@ -116,7 +114,7 @@ def run_node(launch: Launch, start_seconds: float = 0) -> Iterator[LocalNode]:
             stderr=subprocess.STDOUT,
             start_new_session=True,  # Only this command gets the terminal's signals.
         )
-        node = LocalNode(launch, directory, process)
+        node = node_class(launch, directory, process)
         try:
             node.wait_until_ready(max(start_seconds, START_SECONDS))
             yield node
@@ -134,14 +132,18 @@ class LocalNode:
     """
 
     def __init__(self, launch: Launch, directory: Path, process: subprocess.Popen[bytes]) -> None:
-        self.api = ManagementApi(f"http://{LOOPBACK}:{launch.ports.management}", launch.keys.admin)
+        self.api = ManagementApi(
+            f"http://{LOOPBACK}:{launch.ports.management}", launch.keys.admin, launch.dialect
+        )
         self.application_url = f"http://{LOOPBACK}:{launch.ports.application}"
         self.suspensions = 0
         self._ports = launch.ports
+        self._other_version = f"It must be the JAR of Aether {launch.version}"
         self._has_debugger = bool(launch.debug_port)
         self._directory = directory
         self._process = process
         self._has_logged = False
+        self._leads = False
         self._log = threading.Thread(target=self._relay_log, daemon=True)
         self._log.start()
 
@@ -155,6 +157,8 @@ class LocalNode:
             raise NodeExitError(f"the node was killed by signal {-code}")
         if code == OUT_OF_MEMORY_STATUS:
             raise NodeExitError(f"the node has run out of memory. {HEAP_GROWS}, so run the command again")
+        if code == OTHER_BUILD_STATUS:
+            raise NodeExitError(f"the repairs do not fit the node's JAR. {self._other_version}")
         raise NodeExitError(f"the node has exited with status {code}{self._refer_to_log()}")
 
     def _refer_to_log(self) -> str:
@@ -189,13 +193,10 @@ class LocalNode:
                 )
 
     def wait_until_ready(self, seconds: float) -> None:
-        """Wait until the node accepts blueprints, and tell `app deploy` that it has the repairs."""
+        """Wait until the node accepts blueprints. Raises a CommandError if it exits, or is too slow."""
         deadline = time.monotonic() + seconds
-        while not (on_duty_at := self._find_time_on_duty()):
-            try:
-                self.check_alive()
-            finally:
-                self._check_agents()  # An agent reports before it ends the JVM, and its error explains the exit.
+        while not self._is_ready():
+            self.check_alive()
             if time.monotonic() > deadline:
                 raise CommandError(
                     f"the node is not ready after {seconds:g} s{self._refer_to_log()}. "
@@ -203,7 +204,10 @@ class LocalNode:
                 )
             time.sleep(POLL_SECONDS)
         self._check_loopback()
-        self._report_repairs(on_duty_at)
+
+    def _is_ready(self) -> bool:
+        """This sends no request: until the node has its port, another program could have it, and get the key."""
+        return self._leads
 
     def kill(self) -> None:
         """End the process and its children. It has nothing to save."""
@@ -221,6 +225,9 @@ class LocalNode:
         if self._process.stdout:
             with self._process.stdout as lines:
                 for line in lines:
+                    if line.rstrip() == LEADS:
+                        self._leads = True
+                        continue
                     self._has_logged = True
                     with suppress(OSError):  # The terminal is closed, and the command is about to end.
                         report(line.decode("utf-8", "replace").rstrip("\r\n"))
@@ -233,40 +240,10 @@ class LocalNode:
             return []
         return text.split("\n")[:-1]
 
-    def _find_time_on_duty(self) -> int:
-        """The time of the node's lifecycle state, once it is on duty and its own leader; until then 0."""
-        api = self.api.within(START_SECONDS)
-        with suppress(ApiError), api.expecting("list of lifecycle states"):
-            times = [
-                each["updatedAt"] for each in api.fetch(api.routes.lifecycles) if each["state"] == "ON_DUTY"
-            ]
-            if times and read_membership(api).leader:
-                return int(times[0])
-        return 0
-
-    def _check_agents(self) -> None:
-        expected = {"loaded", "applied"}
-        lines = [*self._read_report(REPAIR_AGENT), *self._read_report(STANDALONE_AGENT)]
-        # Without its carrier threads, a node only copes worse with overload.
-        if errors := [each for each in lines if each not in expected and not each.startswith("carriers: ")]:
-            raise CommandError(f"the repairs do not fit the node's JAR: {errors[0]}. {OTHER_VERSION}")
-
     def _check_loopback(self) -> None:
         ports = (self._ports.management, self._ports.application, self._ports.cluster)
-        if others := _list_absent(map(str, ports), self._read_report(DEV_AGENT)):
+        bound = self._read_report(DEV_AGENT)
+        if others := [str(port) for port in ports if str(port) not in bound]:
             raise CommandError(
-                f"the node has not bound port {', '.join(others)} to loopback. {OTHER_VERSION}"
+                f"the node has not bound port {', '.join(others)} to loopback. {self._other_version}"
             )
-
-    def _report_repairs(self, on_duty_at: int) -> None:
-        """Write the key that a supervisor writes: see `applications/node_jvms.py`."""
-        self._check_agents()
-        lines = self._read_report(REPAIR_AGENT)
-        if "applied" not in lines:
-            raise CommandError(f"the node has not loaded the repairs. {OTHER_VERSION}")
-        jvm = format_repaired(HEAP_MIB, lacks_carriers=any(each.startswith("carriers: ") for each in lines))
-        write_key(self.api, f"{Key.ARCHIVES}.{NODE_ID}", f"{on_duty_at} {jvm}")
-
-
-def _list_absent(expected: Iterable[str], lines: list[str]) -> list[str]:
-    return [each for each in expected if each not in lines]

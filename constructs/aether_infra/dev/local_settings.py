@@ -14,7 +14,13 @@ from attrs import evolve, field, frozen
 
 from aether_infra.clouds import load_config_text
 from aether_infra.cluster.access_lists import ACCESS_LISTS
-from aether_infra.cluster.aether_versions import DEFAULT_IMAGE
+from aether_infra.cluster.aether_versions import (
+    DEFAULT_IMAGE,
+    DEFAULT_RELEASE,
+    RC4_RELEASE,
+    RC4_VERSION,
+    Release,
+)
 from aether_infra.cluster.ports import Ports
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.checks import ENV_REFERENCE
@@ -22,9 +28,15 @@ from aether_infra.config.problems import join_path, show, walk
 from aether_infra.config.syntax import parse, read_text
 from aether_infra.errors import ConfigError, Problem
 
-TABLES: Final = ("app-http", "messaging", "scheduling", "timeouts")
+TABLES: Final = ("app-http", "applications", "messaging", "scheduling", "timeouts")
 """The nodes' tables that decide how an application responds, and name no resource of a cluster."""
+TOPIC_KEYS: Final = frozenset({"durability", "partitions", "topic_name"})
+"""The table of a topic can have any name. It passes if it has no other key."""
 IGNORED_HTTP_KEYS: Final = ("api_keys", "api-keys", "enabled")
+IMAGES: Final = {
+    DEFAULT_RELEASE.name: DEFAULT_IMAGE,
+    RC4_RELEASE.name: f"ghcr.io/pragmaticalabs/aether-node:{RC4_VERSION}",
+}
 CLOUD_KEYS: Final = tuple(each.name for each in ACCESS_LISTS)
 
 
@@ -49,7 +61,7 @@ class LocalSettings:
     warnings: Sequence[Problem] = ()
 
 
-def read_settings(path: Path, given: Mapping[str, str]) -> LocalSettings:
+def read_settings(path: Path, given: Mapping[str, str], release: Release = DEFAULT_RELEASE) -> LocalSettings:
     """Read a configuration. The `given` variables override those of `[cloud.environment]`.
 
     Raises:
@@ -63,13 +75,13 @@ def read_settings(path: Path, given: Mapping[str, str]) -> LocalSettings:
         variables = _list_variables(tables) - given.keys()
         ignored = sorted(_list_ignored(document, variables))
         # The first pass checks the references, and the second one the values for which they stand.
-        environment = {**_load_selection(document, variables, given).cloud.environment, **given}
+        environment = {**_load_selection(document, variables, given, release).cloud.environment, **given}
         hidden = {
             _resolve(each, environment): each
             for each in _list_strings(tables)
             if _list_variables(each) & given.keys()
         }
-        config = _load_selection({**document, **_resolve(tables, environment)}, variables, given)
+        config = _load_selection({**document, **_resolve(tables, environment)}, variables, given, release)
     except ConfigError as error:
         found = [_hide_values(_adapt_hint(each), hidden) for each in error.problems]
         raise ConfigError([*problems, *found], str(path)) from None
@@ -77,7 +89,7 @@ def read_settings(path: Path, given: Mapping[str, str]) -> LocalSettings:
         raise ConfigError(problems, str(path))
     used = (*TABLES, *(f"cloud.{name}" for name in CLOUD_KEYS))
     return LocalSettings(
-        tables={name: table for name, table in config.settings.items() if name in TABLES},
+        tables={name: table for name, table in config.settings.items() if name in tables},
         public_routes=config.cloud.public_routes,
         cors_origins=config.cloud.cors_origins,
         port=config.app_http.port,
@@ -96,8 +108,12 @@ def _get_table(document: Mapping[str, Any], *path: str) -> Mapping[str, Any]:
     return document
 
 
+def _is_topic(table: object) -> bool:
+    return isinstance(table, dict) and "topic_name" in table and table.keys() <= TOPIC_KEYS
+
+
 def _select_tables(document: Mapping[str, Any]) -> dict[str, Any]:
-    tables = {name: document[name] for name in TABLES if name in document}
+    tables = {name: table for name, table in document.items() if name in TABLES or _is_topic(table)}
     if http := _get_table(document, "app-http"):
         tables["app-http"] = {name: value for name, value in http.items() if name not in IGNORED_HTTP_KEYS}
     return tables
@@ -119,7 +135,7 @@ def _list_cluster_variables(document: Mapping[str, Any]) -> set[str]:
 
 
 def _list_ignored(document: Mapping[str, Any], variables: Collection[str]) -> Iterator[str]:
-    yield from (join_path("", name) for name in document if name not in {*TABLES, "cloud"})
+    yield from (join_path("", name) for name in document if name not in {*_select_tables(document), "cloud"})
     yield from (f"app-http.{name}" for name in _get_table(document, "app-http") if name in IGNORED_HTTP_KEYS)
     for name in _get_table(document, "cloud").keys() - {*CLOUD_KEYS, "environment"}:
         yield join_path("cloud", name)
@@ -128,7 +144,7 @@ def _list_ignored(document: Mapping[str, Any], variables: Collection[str]) -> It
 
 
 def _load_selection(
-    document: Mapping[str, Any], variables: Collection[str], given: Collection[str]
+    document: Mapping[str, Any], variables: Collection[str], given: Collection[str], release: Release
 ) -> AetherConfig:
     """Validate the selected keys with the rules of a whole file."""
     cloud = {name: value for name, value in _get_table(document, "cloud").items() if name in CLOUD_KEYS}
@@ -136,7 +152,7 @@ def _load_selection(
     cloud["environment"] = {name: value for name, value in environment.items() if name in variables}
     cloud["environment"] |= dict.fromkeys(_list_variables(_select_tables(document)) & {*given}, "given")
     # The rules need a cloud, and this one has no required keys. They also compare `app-http.port` with the other ports.
-    cloud |= {"image": DEFAULT_IMAGE, "kubernetes": {}}
+    cloud |= {"image": IMAGES[release.name], "kubernetes": {}}
     cluster = {"ports": _get_table(document, "cluster", "ports")}
     return load_config_text(tomli_w.dumps(_select_tables(document) | {"cloud": cloud, "cluster": cluster}))
 

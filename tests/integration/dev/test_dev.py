@@ -16,18 +16,19 @@ import time
 import zipfile
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import closing
+from functools import partial
 from pathlib import Path
 from random import Random
 
 import httpx
 import pexpect
 import pytest
-from attrs import define
 from cli_process import CLI
 from cluster_scenarios import MARKS, NEEDS_REAL_NODES, NODE_JAR
 from compile_java import find_jdk
 from demo_builds import CANNOT_START, JAR, REJECTED, build_demo, write_target
+from dev_process import COMPLAINT, assert_no_trace, is_running, list_listeners, prepare_environment, run_dev
 from doc_pages import ROOT, blocks
 from event_slices import PUBLISHES, Builder, Part, count_deliveries
 from identity_provider import IdentityProvider
@@ -43,7 +44,6 @@ from aether_infra.applications.packing import pack_jar
 from aether_infra.dev.downloads import DRIVER_URL
 
 pytestmark = [pytest.mark.real, *MARKS, NEEDS_REAL_NODES]
-COMPLAINT = re.compile(r"(?m)^(?:\S+ (?:WARN|ERROR) |warning|WARNING|error).*")
 BREAKPOINT_SECONDS = 40
 """Longer than the timeouts of a call, of the lock on the applications, and of a node that does not respond."""
 PRODUCTION = f"""
@@ -65,106 +65,14 @@ host = "live-shop.invalid"
 """
 
 
-@define
-class Dev:
-    """A running command."""
-
-    process: subprocess.Popen
-    port: int
-    directory: Path
-
-    @property
-    def output(self):
-        return (self.directory / "output").read_text("utf-8")
-
-    def wait_for(self, pattern, start=0):
-        def find():
-            has_ended = self.process.poll() is not None
-            found = re.search(pattern, self.output[start:])
-            assert found or not has_ended, self.output
-            return found
-
-        return wait_for(find, pattern)
-
-    def key(self, label="Client key"):
-        return self.wait_for(rf"{label}: (\w+)\n")[1]
-
-    def call(self, path, body=None):
-        url = f"http://127.0.0.1:{self.port}{path}"
-        headers = {"X-API-Key": self.key()}
-        return httpx.request("POST" if body else "GET", url, json=body, headers=headers, timeout=60)
-
-    def greet(self):
-        return self.call("/hello/you").json().get("message")
-
-    def query(self, path):
-        url = self.wait_for(r"management API: (\S+)/\n")[1]
-        return httpx.get(url + path, headers={"X-API-Key": self.key("Admin key")}, timeout=60)
-
-    @contextmanager
-    def expecting(self, pattern):
-        start = len(self.output)
-        yield
-        self.wait_for(pattern, start)
-
-    @property
-    def java(self):
-        (pid,) = Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text("utf-8").split()
-        return int(pid)
-
-
-def is_running(pid):
-    try:
-        return "zombie" not in Path(f"/proc/{pid}/status").read_text("utf-8")
-    except FileNotFoundError, ProcessLookupError:
-        return False
-
-
-def list_listeners(pid):
-    """The protocol and address of each port of a process."""
-    sockets = subprocess.check_output(["ss", "-Hlntup"], text=True, timeout=60).splitlines()
-    own = [each.split() for each in sockets if f"pid={pid}," in each]
-    return {(each[0], each[4].rpartition(":")[0]) for each in own}
-
-
 @pytest.fixture
 def environment(tmp_path):
-    (tmp_path / "tmp").mkdir()
-    own = {"TMPDIR": str(tmp_path / "tmp"), "AETHER_NODE_JAR": str(Path(NODE_JAR).resolve())}
-    return {name: value for name, value in os.environ.items() if name != "AETHER_CONFIG"} | own
+    return prepare_environment(tmp_path, NODE_JAR)
 
 
 @pytest.fixture
 def start(tmp_path, environment):
-    @contextmanager
-    def start(*arguments, until="Press Ctrl-C", program=(*CLI, "dev"), **variables):
-        port = reserve_port()
-        with (
-            (tmp_path / "output").open("wb") as output,
-            subprocess.Popen(
-                [*program, f"--port={port}", *arguments],
-                cwd=tmp_path,
-                env=environment | variables,
-                stdout=output,
-                stderr=output,
-            ) as process,
-        ):
-            dev = Dev(process, port, tmp_path)
-            try:
-                dev.wait_for(until)
-                yield dev
-            finally:
-                process.terminate()
-                process.wait(TIMEOUT_SECONDS)
-                print(dev.output)  # noqa: T201 - pytest shows it after a failure
-        assert "Traceback" not in dev.output
-
-    return start
-
-
-def assert_no_trace(java, environment):
-    assert not is_running(java)
-    assert not list(Path(environment["TMPDIR"]).iterdir())
+    return partial(run_dev, tmp_path, environment)
 
 
 def test_the_trial_of_the_readme_works_from_a_wheel_without_extras(start, tmp_path):
