@@ -305,7 +305,6 @@ def test_the_argument_alone_gives_a_cluster_that_scales(tmp_path: Path) -> None:
     ("arguments", "message"),
     [
         ({"worker_mode": "alone"}, "worker_mode.*standalone"),
-        ({"image": "ghcr.io/pragmaticalabs/aether-node:1.0.0-rc4"}, "workers need Aether 1.0.0-alpha"),
         ({"cluster": AetherCluster(name="orders")}, "contradicts cluster="),
     ],
 )

@@ -4,28 +4,17 @@ import pytest
 from hypothesis import given, seed
 from hypothesis import strategies as st
 
-from aether_infra.cluster.aether_versions import RC4_RELEASE
 from aether_infra.cluster.saturation import PROBE_KEY, describe_saturation, parse_utilizations
 
 
 @pytest.mark.parametrize("utilizations", [[], [0.8] * 3, [1.0, 0.2, 0.2]])
 def test_one_busy_node_or_none_is_no_saturation(utilizations: list[float]) -> None:
-    assert not describe_saturation(utilizations, 3)
+    assert not describe_saturation(utilizations)
 
 
-@pytest.mark.parametrize(
-    ("nodes", "edit"), [(3, "set nodes = 5"), (5, "set nodes = 7"), (7, "give each node")]
-)
-def test_the_advice_names_a_possible_edit(nodes: int, edit: str) -> None:
-    assert f"81% of their CPU. To add capacity, {edit}" in describe_saturation(
-        [0.81] * nodes, nodes, dialect=RC4_RELEASE.dialect
-    )
-
-
-@pytest.mark.parametrize("nodes", [3, 5, 7])
-def test_workers_are_advised_instead_of_core_nodes(nodes: int) -> None:
-    advice = describe_saturation([0.81] * nodes, nodes)
-    assert 'worker_mode = "standalone"' in advice
+def test_workers_are_advised_instead_of_core_nodes() -> None:
+    advice = describe_saturation([0.81] * 3)
+    assert '81% of their CPU. To add capacity, set worker_mode = "standalone"' in advice
     assert "set nodes" not in advice
 
 

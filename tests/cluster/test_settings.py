@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from aether_infra.cluster.aether_versions import RELEASES, find_release, release_of_image
+from aether_infra.cluster.aether_versions import find_release, release_of_image
 from aether_infra.cluster.cluster import AetherCluster, spread
 from aether_infra.cluster.memory import heap_for_memory, memory_for_heap
 from aether_infra.cluster.names import resource_name
@@ -20,7 +20,6 @@ from aether_infra.config.java_options import check_java_options
         ({"name": "Orders"}, "name must be 1 to 20 lower-case letters"),
         ({"core_nodes": 4}, "core_nodes must be 3, 5 or 7; got 4"),
         ({"min_nodes": 2}, "min_nodes must be at least core_nodes"),
-        ({"max_nodes": 10, "release": RELEASES[-1]}, r"workers need Aether 1\.0\.0-alpha"),
     ],
 )
 def test_invalid_clusters_are_rejected(arguments: dict[str, Any], message: str) -> None:

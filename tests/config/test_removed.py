@@ -1,4 +1,4 @@
-"""A removed key or release, and workers on 1.0.0-rc4, get one error whose step leads to a valid configuration."""
+"""A removed key or release gets one error whose step leads to a valid configuration."""
 
 from typing import Any
 
@@ -13,10 +13,8 @@ from aether_infra.errors import ConfigError
 
 AETHER_0_8 = "ghcr.io/siy/aether-node:0.8.1"
 AETHER_0_25 = DEFAULT_IMAGE.replace("1.0.0-alpha", "0.25.0")
-RC4_IMAGE = DEFAULT_IMAGE.replace("alpha", "rc4")
 IMAGE = f'cloud.image = "{DEFAULT_IMAGE}"'
 WORKERS = 'cloud.worker_mode = "standalone"'
-MANAGER = 'cloud.manager = { enabled = true, image = "example.com/manager:1" }'
 
 
 def assert_one_error(keys: str, step: str) -> None:
@@ -52,23 +50,6 @@ def test_a_removed_key_or_release(old: str, step: str, new: str, max_nodes: int)
     assert count_nodes(new) == (3, max_nodes)
 
 
-@pytest.mark.parametrize(
-    ("old", "step", "new", "nodes"),
-    [
-        (WORKERS, "remove it", "", 3),
-        (MANAGER, "remove it", "", 3),
-        ("cloud.aws.spot = true", "remove it", "", 3),
-        ("cloud.aws.max_nodes = 10", "remove it", "", 3),
-        ("cloud.scaling = { cpu_target_percent = 50 }", "remove it", "", 3),
-        ("cloud.aws.min_nodes = 6", "set it to 5", "cloud.aws.min_nodes = 5", 5),
-    ],
-)
-def test_rc4_has_no_workers(old: str, step: str, new: str, nodes: int) -> None:
-    image = f'cloud.image = "{RC4_IMAGE}"'
-    assert_one_error(f"{old}\n{image}", step)
-    assert count_nodes(f"{new}\n{image}") == (nodes, nodes)
-
-
 @pytest.mark.further
 @pytest.mark.parametrize(
     ("old", "step", "new"),
@@ -76,11 +57,6 @@ def test_rc4_has_no_workers(old: str, step: str, new: str, nodes: int) -> None:
         ({"image": AETHER_0_8}, f"create a new one with {DEFAULT_IMAGE}", {"image": DEFAULT_IMAGE}),
         ({"image": AETHER_0_25}, f"use {DEFAULT_IMAGE}", {"image": DEFAULT_IMAGE}),
         ({"worker_mode": "forwarding"}, "standalone", {"worker_mode": "standalone"}),
-        (
-            {"image": RC4_IMAGE},
-            "remove worker_mode, min_nodes and max_nodes",
-            {"image": RC4_IMAGE, "max_nodes": None},
-        ),
     ],
 )
 def test_a_construct(old: dict[str, Any], step: str, new: dict[str, Any]) -> None:

@@ -47,3 +47,4 @@ def test_only_a_complete_gauge_has_a_value(other: str, percent: int, cut: int) -
     metrics = f"{other}\naether_infra_cpu_utilization {percent}e-2\n"
     assert find_gauge(metrics, "cpu_utilization") == percent / 100
     assert find_gauge(metrics[:-cut], "cpu_utilization") is None
+    assert find_gauge(f"aether_infra_cpu_utilization {percent / 100}\n", "cpu_utilization") == percent / 100

@@ -66,6 +66,17 @@ def test_the_nodes_settings_decide_whether_a_topic_is_durable(cluster, deploy):
     assert deploy(PUBLISHER, DURABLE)[0] == 0
 
 
+def test_data_in_the_cluster_is_rejected_beside_workers(cluster, deploy):
+    cluster.settings["applications.accept_data_loss"] = "true"
+    cluster.state.overrides["aether-infra.worker.worker-1"] = "10.0.0.9 failed 0;;;"
+    code, output = deploy(STREAM_READER)
+    assert (code, cluster.state.files) == (2, {})
+    assert "uses the stream [streams.clicks], whose data workers do not share" in output
+    assert "remove the workers" in output
+    del cluster.state.overrides["aether-infra.worker.worker-1"]
+    assert deploy(STREAM_READER)[0] == 0
+
+
 def test_a_schedule_needs_its_times(deploy):
     code, output = deploy(SCHEDULE)
     assert (code, "[scheduling.cleanup] has neither interval nor cron" in output) == (2, True)

@@ -74,6 +74,11 @@ def test_the_repairs_get_the_request_limit_and_its_timeout(settings, limit, time
     assert all(f'"{name}"' in source for name in (LIMIT_VARIABLE, TIMEOUT_VARIABLE))
 
 
+def test_a_worker_has_a_command_of_its_own():
+    _, _, script, *_ = start_command(describe(max_nodes=10), "worker")
+    assert script.rstrip().endswith('/supervisor/start.sh worker on "$@"')
+
+
 def test_the_supervisor_gets_its_variables():
     cluster = describe(
         core_nodes=5,

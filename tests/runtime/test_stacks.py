@@ -6,7 +6,7 @@ import re
 
 import pytest
 from cdktf import App, Testing
-from edits import COMPUTE_TYPES, RC4, Example
+from edits import ABSENT, COMPUTE_TYPES, RC4, Example
 from node_blocks import list_nodes
 from synthesis import synthesized_directories, synthesized_stacks
 from team_stacks import TeamStack
@@ -25,7 +25,7 @@ IMAGE = RC4["cloud.image"]
 @pytest.mark.emulated
 @pytest.mark.parametrize("name", COMPUTE_TYPES)
 def test_every_node_verifies_and_runs_the_uploaded_bundle(name):
-    config = Example(name).to_toml(RC4)
+    config = Example(name).to_toml({"cloud.image": IMAGE, "cluster.version": ABSENT})
     *_, directory = synthesized_directories(config).values()
     [path] = directory.glob("assets/**/bundle.tar*")
     assert (bz2.decompress if path.suffix == ".bz2" else bytes)(path.read_bytes()) == pack_bundle()
@@ -33,7 +33,8 @@ def test_every_node_verifies_and_runs_the_uploaded_bundle(name):
     assert nodes
     for address, text in nodes.items():
         assert set(re.findall(r"grep -q [^^]+\^([0-9a-f]{64}) ", text)) == {digest_bundle()}, address
-        assert set(re.findall(r"/supervisor/start\.sh (\w+)", text)) == {"on"}, address
+        assert set(re.findall(r"/supervisor/start\.sh (?:worker )?(\w+)", text)) == {"on"}, address
+    assert any("/supervisor/start.sh worker on" in text for text in nodes.values())
     stack = (directory / "cdk.tf.json").read_text("utf-8")
     assert "AETHER_INFRA_APPLICATION_PORT" in stack
     assert archive.digest_bundle()[:12] not in stack

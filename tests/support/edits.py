@@ -38,7 +38,7 @@ RC4 = {
     "cloud.image": "ghcr.io/pragmaticalabs/aether-node:1.0.0-rc4",
     **dict.fromkeys(("cluster.version", "min_nodes", "max_nodes"), ABSENT),
 }
-"""The changes that select Aether 1.0.0-rc4, which has no workers."""
+"""The changes that select Aether 1.0.0-rc4, without workers."""
 VALUES: Mapping[str, list[Any]] = {
     "cluster.name": ["other"],
     "cluster.version": ["1.0.0-rc4"],

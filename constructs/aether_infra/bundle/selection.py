@@ -21,7 +21,7 @@ def list_supervisor_arguments(cluster: AetherCluster, role: Role) -> list[str]:
     """The arguments of the bundle's `supervisor/start.sh`."""
     if cluster.release.dialect == ALPHA:
         return [role, ALPHA.name, "on" if cluster.repairs else "off"]
-    return launch.list_arguments(cluster)
+    return launch.list_arguments(cluster, role)
 
 
 def node_environment(cluster: AetherCluster, peers: str, node_id: str | None = None) -> dict[str, str]:

@@ -34,8 +34,6 @@ class Release:
     rejoin_seconds: int = 0
     """How long a restarted core node must wait, for the others to drop its previous process. If 0, core nodes
     can also start simultaneously."""
-    workers: bool = True
-    """Whether the cluster can have workers. They need `java/StandaloneAgent.java`, which knows only one version."""
     has_forward_timeout: bool = False
     """Whether a node is known to send a forwarded request to another node after `app-http.forward_timeout`."""
     draining: bool = True
@@ -61,7 +59,6 @@ RC4_RELEASE: Final = Release(
     name="1.0-rc4",
     dialect=None,
     node_port_path="/health/",
-    workers=False,
     draining=False,  # a drain terminates the process, and cannot be undone
 )
 """The `Release` of Aether 1.0.0-rc4, for an image whose tag does not name its version."""
@@ -136,10 +133,3 @@ def official_tag(image: str) -> str:
     """The tag of an official Aether image; empty for any other image."""
     match = re.search(r"(?:^|/)pragmaticalabs/aether-node:([^@]+)", image)
     return match[1] if match else ""
-
-
-def explain_no_workers(release: Release) -> str:
-    """Why a cluster cannot have workers; empty if it can."""
-    return (
-        "" if release.workers else f"workers need Aether {DEFAULT_VERSION}, and the nodes run {release.name}"
-    )

@@ -263,7 +263,7 @@ groups:
           severity: warning
         annotations:
           summary: "The worker {{ $labels.instance }} of {{ $labels.aether_cluster }} cannot read the list of applications"
-          description: Check its route to the core nodes' management port. If you have changed the API keys, restart it.
+          description: Check its route to the core nodes. If you have changed a key or the secret, restart it.
       - alert: AetherWorkerAgentFailing
         expr: aether_infra:problem{cause="standalone-agent"}
         for: 1m

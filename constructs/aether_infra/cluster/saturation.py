@@ -5,8 +5,6 @@ from collections.abc import Collection, Mapping
 from statistics import fmean
 from typing import Final
 
-from aether_infra.cluster.cluster import CORE_NODES
-from aether_infra.cluster.dialects import ALPHA, Dialect
 from aether_infra.cluster.protocol import Key
 from aether_infra.messages.wording import Phrase, Text
 
@@ -31,41 +29,23 @@ def parse_utilizations(overrides: Mapping[str, object]) -> dict[str, float]:
     }
 
 
-def describe_saturation(
-    utilizations: Collection[float],
-    core_nodes: int,
-    *,
-    has_workers: bool = False,
-    dialect: Dialect | None = ALPHA,
-) -> str:
+def describe_saturation(utilizations: Collection[float], *, has_workers: bool = False) -> str:
     """Say that the core nodes are saturated, and what to do; empty if they are not.
 
     Args:
         utilizations: the CPU utilization, from 0 to 1, of each core node that reports one.
-        core_nodes: the configured number of core nodes.
         has_workers: whether the cluster can have workers.
-        dialect: the dialect of the nodes' version of Aether.
     """
     percent = round(100 * fmean(utilizations or [0]))
     if percent <= SATURATED_PERCENT:
         return ""
-    advice = advise_scaling(core_nodes, dialect, has_workers=has_workers)
+    advice = advise_scaling(has_workers=has_workers)
     return f"The core nodes are saturated: they use {percent}% of their CPU. To add capacity, {advice}."
 
 
-def advise_scaling(core_nodes: int, dialect: Dialect | None, *, has_workers: bool = False) -> str:
-    """The configuration change that adds capacity, as the end of a sentence.
-
-    More core nodes slow down consensus, so they are advised only for a version of Aether without workers.
-    """
+def advise_scaling(*, has_workers: bool = False) -> str:
+    """The change that adds capacity, as the end of a sentence. More core nodes would slow down consensus."""
     if has_workers:
         return f"raise max_nodes if the cluster has reached it, or {LARGER_NODES}"
-    if dialect == ALPHA:
-        edit = Phrase(
-            file='set worker_mode = "standalone" in [cloud]', construct='pass worker_mode="standalone"'
-        )
-    elif larger := [nodes for nodes in CORE_NODES if nodes > core_nodes]:
-        edit = Phrase(file=f"set nodes = {larger[0]} in [cluster]", construct=f"pass core_nodes={larger[0]}")
-    else:
-        return LARGER_NODES
+    edit = Phrase(file='set worker_mode = "standalone" in [cloud]', construct='pass worker_mode="standalone"')
     return Text(edit, f", or {LARGER_NODES}")

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from aether_infra.cluster.access_lists import ACCESS_LISTS
 from aether_infra.cluster.aether_versions import (
     RC4_RELEASE,
-    explain_no_workers,
     explain_other_version,
     explain_unsupported,
     find_release,
@@ -16,7 +15,6 @@ from aether_infra.cluster.aether_versions import (
     release_of_image,
 )
 from aether_infra.cluster.dialects import ALPHA
-from aether_infra.cluster.saturation import advise_scaling
 from aether_infra.config.access_checks import LACKS_REPAIRS
 from aether_infra.config.aether_config import AetherConfig
 from aether_infra.config.keys import for_constructs, rule, safeguard
@@ -70,21 +68,6 @@ def _check_oldest_release(config: AetherConfig) -> Iterator[Problem]:
         yield Problem("cloud.image", reason, hint)
     elif old_version:
         yield Problem("cluster.version", old_version, hint)
-
-
-@rule
-def _check_workers(config: AetherConfig) -> Iterator[Problem]:
-    if not (reason := explain_no_workers(config.release)):
-        return
-    for section in config.sections.values():
-        has_limit = section.has_key("max_nodes") and section.max_nodes > section.core_nodes
-        is_enabled = section.max_nodes > section.core_nodes or config.cloud.worker_mode
-        paths = [section.workers_key if is_enabled else "", section.path("max_nodes") if has_limit else ""]
-        advice = advise_scaling(section.core_nodes, config.release.dialect)
-        for path in filter(None, paths):
-            # Removing `min_nodes` could also remove core nodes, whose number defaults from it.
-            step = f"set it to {section.core_nodes}" if path == section.path("min_nodes") else "remove it"
-            yield Problem(path, f"enables workers, but {reason}", f"{step}. To add capacity, {advice}")
 
 
 @rule

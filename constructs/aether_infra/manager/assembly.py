@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, Self
 
 import httpx
-from attrs import evolve, field, fields_dict, frozen
+from attrs import field, fields_dict, frozen
 
 from aether_infra.cluster.aether_versions import DEFAULT_RELEASE, RELEASES, explain_unsupported, find_release
 from aether_infra.cluster.cluster import AetherCluster
@@ -153,7 +153,6 @@ def _describe_cluster(settings: RuntimeSettings) -> AetherCluster:
         log.warning(
             "Aether %s is newer than this manager, which treats it as %s", settings.release, release.name
         )
-        release = evolve(release, workers=True)  # The newer stack decides whether there are workers.
     return AetherCluster(
         name=settings.cluster_name,
         core_nodes=settings.core_nodes,

@@ -349,7 +349,6 @@ class Controller:
         """Publish the reason for a decision, followed by advice if the core nodes are saturated."""
         saturation = describe_saturation(
             observation.health.core_cpu.values(),
-            self._cluster.core_nodes,
             has_workers=self._cluster.has_workers,
         )
         reason = f"{reason} {saturation}".strip()

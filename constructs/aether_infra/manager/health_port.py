@@ -104,6 +104,8 @@ class HealthPortClient:
 
 
 def find_gauge(metrics: str, name: str) -> float | None:
-    """The value of a gauge without labels, as `publish-metrics.sh` prints it. An incomplete line has none."""
-    line = re.search(rf"^aether_infra_{name} ([0-9]{{1,12}}(?:e-2)?)\n", metrics, re.MULTILINE)
+    """The value of a gauge without labels, as a supervisor prints it. An incomplete line has none."""
+    line = re.search(
+        rf"^aether_infra_{name} ([0-9]{{1,12}}(?:e-2|\.[0-9]{{1,20}})?)\n", metrics, re.MULTILINE
+    )
     return float(line[1]) if line else None

@@ -117,7 +117,7 @@ CAUSES: Final = {
     ),
     "no-record": Cause(
         "the list of applications cannot be read from the core nodes, so deployments do not arrive",
-        "Check the route to their management port. If you have changed the API keys, restart the worker",
+        "Check the route to the core nodes. If you have changed a key or the secret, restart the worker",
         Severity.WARNING,
     ),
     "standalone-agent": Cause(

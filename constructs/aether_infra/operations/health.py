@@ -165,7 +165,7 @@ def _check_state(
     health = _add_findings(health, findings, access, allow_overload=allow_overload)
     if api.dialect is ALPHA:
         health = _check_first_node(views, health)
-    health = _check_saturation(api, reports.state, access, nodes, health) if has_one_leader else health
+    health = _check_saturation(reports.state, access, nodes, health) if has_one_leader else health
     return check_workers(
         health, reports, nodes, access, api=api, can_write=can_write, allow_overload=allow_overload
     )
@@ -220,7 +220,6 @@ def _check_applications(
 
 
 def _check_saturation(
-    api: ManagementApi,
     state: SharedState,
     access: ClusterAccess | None,
     nodes: Membership,
@@ -230,7 +229,7 @@ def _check_saturation(
     has_workers = access.cluster.has_workers if access else bool(state.workers)
     return evolve(
         health,
-        saturation=describe_saturation(cpu, len(nodes.core), has_workers=has_workers, dialect=api.dialect),
+        saturation=describe_saturation(cpu, has_workers=has_workers),
     )
 
 

@@ -9,8 +9,8 @@ from aether_infra.operations.causes import Cause, Finding, Severity
 from aether_infra.operations.worker_list import Worker, WorkerState
 
 CHECK_ROUTE: Final = (
-    "Read `aether-infra logs --node NAME`, and check the route to the core nodes' management port. "
-    "If you have changed the API keys, restart the worker"
+    "Read `aether-infra logs --node NAME`, and check the route to the core nodes. "
+    "If you have changed a key or the secret, restart the worker"
 )
 UNREPORTED: Final = Cause(
     "the worker runs, but has no current report, so it may serve old versions", CHECK_ROUTE, Severity.LAG

@@ -6,7 +6,8 @@ PubSubValidator.java and SliceStore.java.
 
 import re
 import tomllib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
 from typing import Any, Final
 
 from aether_infra.errors import Problem
@@ -30,10 +31,11 @@ LOSS: Final = (
 )
 TOPIC_TABLE: Final = re.compile(r"[a-z][a-z0-9]*(?:-[a-z0-9]+)*|.*:.*")
 """Aether checks the name of a topic's table as if it were the topic's name, or its address."""
+type Resources = Collection[tuple[str, str]]
 
 
 def check_features(
-    name: str, resources: Iterable[tuple[str, str]], defaults: bytes, node_settings: Mapping[str, str]
+    name: str, resources: Resources, defaults: bytes, node_settings: Mapping[str, str]
 ) -> Iterator[Problem]:
     """Yield the problems with the resources of a slice.
 
@@ -44,20 +46,40 @@ def check_features(
         node_settings: the nodes' settings by dotted key, which override the defaults.
     """
     try:
-        settings = dict(_flatten(tomllib.loads(defaults.decode()))) | dict(node_settings)
+        settings = _merge(defaults, node_settings)
     except ValueError as error:
         yield Problem(name, f"has an invalid resources.toml, which Aether would ignore: {error}")
         return
+    for type_, table in resources:
+        yield from _check_table(name, type_, table, settings)
+    volatile = _describe_volatile(resources, settings)
+    if volatile and node_settings.get(".".join(ACCEPTANCE), "").lower() != "true":
+        hint = "use a database, or set {1} = true in [{0}] of aether.toml and deploy the cluster first"
+        yield Problem(name, f"uses {volatile}, {LOSS}", hint.format(*ACCEPTANCE))
+
+
+def check_beside_workers(
+    name: str, resources: Resources, defaults: bytes, node_settings: Mapping[str, str]
+) -> Iterator[Problem]:
+    """Yield a problem if workers would refuse a slice (`Jars.java`). The arguments are those of `check_features`."""
+    with suppress(ValueError):  # `check_features` reports an invalid file.
+        if volatile := _describe_volatile(resources, _merge(defaults, node_settings)):
+            hint = "use a database, or remove the workers: see `aether-infra docs scale`"
+            yield Problem(name, f"uses {volatile}, whose data workers do not share", hint)
+
+
+def _merge(defaults: bytes, node_settings: Mapping[str, str]) -> dict[str, str]:
+    return dict(_flatten(tomllib.loads(defaults.decode()))) | dict(node_settings)
+
+
+def _describe_volatile(resources: Resources, settings: Mapping[str, str]) -> str:
     volatile = set()
     for type_, table in resources:
         if type_ in VOLATILE:
             volatile.add(f"{VOLATILE[type_]} [{table}]")
         elif type_ in TOPIC_TYPES and settings.get(f"{table}.durability", "").lower() == "durable":
             volatile.add(f"the durable topic [{table}]")
-        yield from _check_table(name, type_, table, settings)
-    if volatile and node_settings.get(".".join(ACCEPTANCE), "").lower() != "true":
-        hint = "use a database, or set {1} = true in [{0}] of aether.toml and deploy the cluster first"
-        yield Problem(name, f"uses {' and '.join(sorted(volatile))}, {LOSS}", hint.format(*ACCEPTANCE))
+    return " and ".join(sorted(volatile))
 
 
 def _check_table(name: str, type_: str, table: str, settings: Mapping[str, str]) -> Iterator[Problem]:

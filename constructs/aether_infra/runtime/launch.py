@@ -13,14 +13,16 @@ from aether_infra.cluster.node_settings import (
 )
 from aether_infra.cluster.ports import HealthCheck
 from aether_infra.cluster.request_limit import LIMIT_VARIABLE, TIMEOUT_VARIABLE
+from aether_infra.cluster.tags import Role
 
 SPLIT_TIMEOUT: Final = "90s"
 """How long a node keeps its state without a quorum. After that it exits, so this must outlast a short network cut."""
 
 
-def list_arguments(cluster: AetherCluster) -> list[str]:
+def list_arguments(cluster: AetherCluster, role: Role) -> list[str]:
     """The arguments of `node/start.sh` that precede the user's command."""
-    return ["on" if cluster.repairs else "off"]
+    repairs = "on" if cluster.repairs else "off"
+    return [role, repairs] if role == "worker" else [repairs]
 
 
 def render_environment(cluster: AetherCluster, peers: str, node_id: str | None = None) -> dict[str, str]:
@@ -29,7 +31,8 @@ def render_environment(cluster: AetherCluster, peers: str, node_id: str | None =
     Args:
         cluster: the node's cluster.
         peers: the peer list; empty if the VM or pod sets `CLUSTER_PEERS` itself.
-        node_id: the name of the node's slot; None if the VM or pod sets `NODE_ID` itself.
+        node_id: the name of the node's slot; None if the VM or pod sets `NODE_ID` itself, or for a worker, which
+            then draws one.
     """
     health = cluster.health
     ports = cluster.ports

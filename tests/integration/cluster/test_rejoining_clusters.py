@@ -87,6 +87,34 @@ def test_restarts_of_all_nodes_restore_exactly_the_applications(scenario, releas
     scenario(releases["pong"], *restarts[:3], "remove=pong", "restart=stale", *restarts[3:], "lose_quorum")
 
 
+def test_a_worker_follows_releases_outlives_the_core_nodes_and_drains(subtests, releases, write, tmp_path):
+    second = build_application(tmp_path / "build", "ping", "1.0.1")[0].parent.rename(tmp_path / "ping-1.0.1")
+    journal, till = (
+        build_journal(tmp_path)[0].parent,
+        Till(tmp_path).build("1.0.0", "one", mebibytes=30)[0].parent,
+    )
+    stack = write("workers", "--set=cloud.worker_mode=standalone", "--set=applications.accept_data_loss=true")
+    steps = ["start", releases["ping"], f"refuse={journal}", "load", f"release={second}", "rollback=ping"]
+    steps += [f"schedule={till}", "status", "outlive", "leave"]
+    run_steps(subtests, "worker_cluster.py", stack, *steps, jar=NODE_JAR)
+
+
+def test_workers_add_capacity_and_come_and_go_without_a_failed_request(subtests, releases, write):
+    steps = [
+        "limit=2",
+        "start",
+        releases["ping"],
+        "worker",
+        "compare=0.25",
+        "load",
+        "vanish",
+        "churn=10",
+        "status",
+    ]
+    stack = write("workers", "--set=cloud.worker_mode=standalone")
+    run_steps(subtests, "worker_cluster.py", stack, *steps, jar=NODE_JAR)
+
+
 def test_partitions_and_dns_outages_end_by_themselves(scenario):
     scenario("partition=follower", "partition=leader", "partition=all", "lose_dns", "lose_dns=servfail")
 

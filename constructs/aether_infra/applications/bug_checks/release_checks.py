@@ -3,7 +3,7 @@
 A defect rejects a release only if the result is certainly wrong, and the running version does not have that defect.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final
 
 from aether_infra.applications.bug_checks.class_checks import find_class_defects
@@ -21,6 +21,7 @@ from aether_infra.applications.bug_checks.route_parameters import (
     find_discarded_parameters,
     find_misplaced_parameters,
 )
+from aether_infra.applications.bug_checks.shared_state import check_shared_state
 from aether_infra.applications.declared_routes import DeclaredRoute
 from aether_infra.applications.desired import Record, Version
 from aether_infra.applications.jars import RUNTIME_GROUP, Blueprint, Slice, base_of, list_declared_routes
@@ -56,11 +57,12 @@ def warn_before_restore(
     api: ManagementApi,
     record: Record,
     blueprint: Blueprint,
-    slices: Iterable[Slice],
+    slices: Collection[Slice],
     cluster: DeployedCluster | None,
 ) -> None:
     """Warn of tables that workers lack, and of routes and scripts that may go wrong. No defect blocks a restore."""
     _warn_of_endpoint_tables(api, cluster, blueprint)
+    _warn_of_shared_state(api, cluster, slices)
     _warn_of_parameters(api, slices)
     for defect in _check_migrations(api, DeployedFiles(api, record), blueprint):
         report(f"warning: {defect.problem}")
@@ -74,7 +76,9 @@ def warn_before_rollback(
         return
     deployed = DeployedFiles(api, record)
     blueprint = deployed.read_blueprint(record.previous[name])
-    _warn_of_parameters(api, filter(None, deployed.read_version(record.previous[name]).values()))
+    slices = [*filter(None, deployed.read_version(record.previous[name]).values())]
+    _warn_of_shared_state(api, cluster, slices)
+    _warn_of_parameters(api, slices)
     if not blueprint:
         return
     _warn_of_endpoint_tables(api, cluster, blueprint)
@@ -89,6 +93,13 @@ def _warn_of_endpoint_tables(
     api: ManagementApi, cluster: DeployedCluster | None, blueprint: Blueprint
 ) -> None:
     for problem in check_endpoint_tables(api, cluster, blueprint):
+        report(f"warning: {problem}")
+
+
+def _warn_of_shared_state(
+    api: ManagementApi, cluster: DeployedCluster | None, slices: Iterable[Slice]
+) -> None:
+    for problem in check_shared_state(api, cluster, slices):
         report(f"warning: {problem}")
 
 

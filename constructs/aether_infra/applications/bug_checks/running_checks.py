@@ -7,6 +7,7 @@ from aether_infra.applications.bug_checks.endpoint_tables import check_endpoint_
 from aether_infra.applications.bug_checks.release_checks import Jars, check_release
 from aether_infra.applications.bug_checks.route_access import AccessRules, read_access_rules
 from aether_infra.applications.bug_checks.route_listing import ListedRoute, list_routes, report_access
+from aether_infra.applications.bug_checks.shared_state import check_shared_state
 from aether_infra.applications.declared_routes import DeclaredRoute
 from aether_infra.applications.desired import Record
 from aether_infra.applications.jars import Blueprint, list_declared_routes
@@ -53,6 +54,7 @@ class ReleaseReview:
         self._routes = list_declared_routes(jars)
         self._handwritten = [jar.artifact for jar in jars.values() if jar and jar.has_handwritten_router]
         yield from check_endpoint_tables(self._api, self._cluster, blueprint)
+        yield from check_shared_state(self._api, self._cluster, jars.values())
         yield from check_release(
             self._api, self._deployed, blueprint, jars, allows_defects=self._allows_defects
         )

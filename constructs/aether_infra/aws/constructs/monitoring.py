@@ -171,11 +171,7 @@ class Alarms(Component):
         )
 
     def _add_saturation_alarm(self, core_metrics: Mapping[str, Metric]) -> None:
-        advice = advise_scaling(
-            self.cluster.core_nodes,
-            self.cluster.release.dialect,
-            has_workers=self.cluster.has_workers,
-        )
+        advice = advise_scaling(has_workers=self.cluster.has_workers)
         metrics = {node: _share_of_limit(each) for node, each in core_metrics.items()}
         average = CloudwatchMetricAlarmMetricQuery(
             id="average", label="average CPU utilization", expression=_average(metrics), return_data=True

@@ -1,4 +1,4 @@
-# Starts the supervisor: start.sh on|off [COMMAND...]. The first argument says whether Aether gets the repairs.
+# Starts the supervisor: start.sh [worker] on|off [COMMAND...]. `on` or `off` says whether Aether gets the repairs.
 # This script assigns only variables of Aether Infra, because Aether inherits the user's environment through it.
 
 if ! command -v java >/dev/null; then

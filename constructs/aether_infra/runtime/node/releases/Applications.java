@@ -57,7 +57,9 @@ public final class Applications {
     /// A missing or malformed record changes nothing, so that no old version returns. The supervisors report the latter.
     private static Reading read() {
         var known = latest;
-        if (node.kvStore().get(ConfigKey.forKey(Desired.KEY)).or(null) instanceof ConfigValue stored && !stored.value().equals(known.text())) {
+        // The application port opens before the node is active.
+        if (node != null && node.kvStore().get(ConfigKey.forKey(Desired.KEY)).or(null) instanceof ConfigValue stored
+                && !stored.value().equals(known.text())) {
             try {
                 var record = Desired.parse(stored.value());
                 var names = record.current().keySet().stream().map(Desired::nameOf).collect(Collectors.toSet());

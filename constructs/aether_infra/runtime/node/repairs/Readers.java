@@ -34,7 +34,7 @@ final class Readers implements Repair {
     public static final class Hooks {
         private static final Pattern READABLE = Pattern.compile("(/health/(live|ready)/[\\w-]+)|/api/v1/(" + String.join("|",
                 "whoami", "health", "nodes", "nodes/live", "nodes/(status|lifecycle|metrics)(/[\\w-]+)?", "cluster/topology",
-                "blueprints", "routes", "metrics", "metrics/(comprehensive|derived|history|prometheus|timeouts|transport)",
+                "blueprints", "slices", "routes", "metrics", "metrics/(comprehensive|derived|history|prometheus|timeouts|transport)",
                 "invocations/metrics") + ")");
         private static final VarHandle VALIDATOR =
                 Linker.privateField(WebSocketAuthenticator.class, "securityValidator", SecurityValidator.class);

@@ -169,6 +169,24 @@ final class Aether {
         http.download("/repository/" + path, file);
     }
 
+    /** Returns nothing if the repository lacks the JAR. */
+    Optional<InputStream> openJar(String path) throws IOException {
+        try {
+            return Optional.of(http.read("/repository/" + path));
+        } catch (Http.StatusException error) {
+            if (error.status != 404) {
+                throw error;
+            }
+            return Optional.empty();
+        }
+    }
+
+    /** Why Aether has given up a blueprint; empty if it has not. Only a final outcome has a time. */
+    String findFailure(String id) throws IOException {
+        var outcome = get(API + "/blueprints/status/" + id);
+        return outcome.get("timestampMs").number() == 0 ? "" : outcome.get("cause").text();
+    }
+
     Seats seats() throws IOException {
         var config = get(API + "/cluster/config");
         return new Seats(config.get("clusterName").text(), config.get("coreCount").number(), config.get("coreMin").number(),

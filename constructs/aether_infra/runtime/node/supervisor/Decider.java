@@ -19,7 +19,7 @@ final class Decider {
         };
     }
 
-    private static Optional<Decision> findHang(Snapshot now) {
+    static Optional<Decision> findHang(Snapshot now) {
         if (now.hasLasted(Condition.FROZEN, now.is(Condition.LIVE) ? Timeouts.FROZEN : now.platform().startSeconds())) {
             return restart("it does not respond");
         }

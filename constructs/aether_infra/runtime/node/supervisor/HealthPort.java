@@ -15,6 +15,7 @@ final class HealthPort {
     HttpServer start(int port) throws IOException {
         // A client that never finishes its request must not hold a connection forever.
         System.setProperty("sun.net.httpserver.maxReqTime", "10");
+        System.setProperty("sun.net.httpserver.maxRspTime", Integer.toString(Timeouts.TRANSFER));
         System.setProperty("sun.net.httpserver.nodelay", "true");
         var server = HttpServer.create(new InetSocketAddress(port), 0, "/", this::respond);
         server.setExecutor(Executors.newVirtualThreadPerTaskExecutor());
@@ -38,6 +39,9 @@ final class HealthPort {
     /** The content at a path. A condition is a path that exists only while the condition holds. */
     private Optional<String> find(String path) {
         var round = status.round;
+        if (status.workerReport.get(path) instanceof String report) {
+            return Optional.of(report);
+        }
         return switch (path) {
             case "/health/live" -> Optional.of("");
             case "/slot" -> Optional.of(status.report);

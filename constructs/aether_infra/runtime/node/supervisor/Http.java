@@ -45,8 +45,20 @@ record Http(String host, int port, Map<String, String> headers) {
         readText(connection);
     }
 
+    InputStream exchange(String path, byte[] content, int seconds) throws IOException {
+        var connection = open("POST", path, seconds);
+        try (var body = openBody(connection, "application/octet-stream", content.length)) {
+            body.write(content);
+        }
+        return openResponse(connection);
+    }
+
+    InputStream read(String path) throws IOException {
+        return openResponse(open("GET", path, Timeouts.TRANSFER));
+    }
+
     void download(String path, Path file) throws IOException {
-        try (var body = openResponse(open("GET", path, Timeouts.TRANSFER))) {
+        try (var body = read(path)) {
             Files.copy(body, file, StandardCopyOption.REPLACE_EXISTING);
         }
     }

@@ -15,6 +15,11 @@ final class Keys {
         add(settings.text("AETHER_API_KEY") + ":aether-infra:service:OPERATOR");
         Stream.of(settings.text("AETHER_API_KEYS").split(";")).forEach(this::add);
         add(settings.text("AETHER_CLIENT_KEY") + ":client:service:VIEWER");
+        if (settings.isWorker()) {
+            // Only the supervisor may change a worker. The cluster's keys keep their roles in the applications.
+            entries.replaceAll((_, entry) -> entry.replaceFirst("\\w+$", "VIEWER"));
+            add(UUID.randomUUID() + ":supervisor:service:ADMIN");
+        }
         secret = settings.text("AETHER_CLUSTER_SECRET");
         if (secret.isBlank()) {
             throw new StartFailure("AETHER_CLUSTER_SECRET is empty. Give that secret a long random value");
@@ -50,10 +55,15 @@ final class Keys {
 
     /** Proves to the other supervisors that a process has the cluster's secret, without which Aether cannot connect. */
     String sign(String id) {
+        return HexFormat.of().formatHex(derive("slot " + id), 0, 16);
+    }
+
+    /** Returns 32 bytes that reveal nothing about the secret, or about those for another purpose. */
+    byte[] derive(String purpose) {
         try {
             var mac = Mac.getInstance("HmacSHA256");
             mac.init(new SecretKeySpec(secret.getBytes(StandardCharsets.UTF_8), mac.getAlgorithm()));
-            return HexFormat.of().formatHex(mac.doFinal(("slot " + id).getBytes(StandardCharsets.UTF_8)), 0, 16);
+            return mac.doFinal(purpose.getBytes(StandardCharsets.UTF_8));
         } catch (GeneralSecurityException error) {
             throw new IllegalStateException(error);
         }

@@ -16,7 +16,7 @@ record Launch(Settings settings, Keys keys, Path tmp, Path agent) {
     void writeFiles() throws IOException {
         writePrivate(tmp.resolve("aether.toml"), renderSettings());
         writePrivate(tmp.resolve("api-keys"), keys.list());
-        writePrivate(tmp.resolve("cluster-secret"), keys.secret());
+        writePrivate(tmp.resolve("cluster-secret"), settings.isWorker() ? UUID.randomUUID().toString() : keys.secret());
         if (settings.hasRepairs()) {
             writePrivate(tmp.resolve(Requests.FILE), "0 0 0\n");
         }
@@ -69,6 +69,9 @@ record Launch(Settings settings, Keys keys, Path tmp, Path agent) {
         if (!settings.text(SAVED + "_JAVA_OPTIONS").isEmpty()) {
             environment.put("_JAVA_OPTIONS", settings.text(SAVED + "_JAVA_OPTIONS"));
         }
+        if (settings.isWorker()) {
+            environment.putIfAbsent("SYNC_RETRY_INTERVAL_MS", "250"); // A lone node is active only after one such interval.
+        }
         var peers = listPeers(now, roster);
         environment.putAll(Map.of(
                 "NODE_ID", now.own().id(),
@@ -89,7 +92,7 @@ record Launch(Settings settings, Keys keys, Path tmp, Path agent) {
                 "-javaagent:" + agent + (settings.hasRepairs() ? "=on" : "=off"),
                 "--enable-native-access=ALL-UNNAMED",
                 "-Dlog4j2.configurationFile=classpath:aether-infra-log4j2.xml",
-                "-Daether.cluster.genesis_voters=" + String.join(",", genesis),
+                settings.isWorker() ? "-Daether-infra.worker=true" : "-Daether.cluster.genesis_voters=" + String.join(",", genesis),
                 "-Daether.storage.defaultRoot=" + data,
                 "-Daether.state.dir=" + data.resolve("state"),
                 settings.text(SAVED + "JAVA_TOOL_OPTIONS")).strip();

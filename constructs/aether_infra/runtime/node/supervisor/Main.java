@@ -34,14 +34,33 @@ public final class Main {
             Log.line("restarting the node: the container ended without notice");
         }
         var status = new Status();
-        var addresses = new Addresses(settings.ownSlot());
-        var watcher = new Watcher(launch, aether, new Peers(settings, keys, addresses), volume, notes, status);
-        new HealthPort(status).start(settings.healthPort());
-        var store = new Store(volume, launch.tmp().resolve("download.jar"));
-        startPart("keeper", new Keeper(aether, store, status)::keep, status);
-        startPart("write probe", new WriteProbe(aether, notes, status)::probe, status);
+        var addresses = new Addresses(settings.isWorker() ? settings.slots().getFirst() : settings.ownSlot());
+        var role = settings.isWorker() ? new Worker(settings.slotName(), status) : new Peers(settings, keys, addresses);
+        var watcher = new Watcher(launch, aether, role, volume, notes, status);
+        var healthPort = new HealthPort(status).start(settings.healthPort());
+        if (settings.isWorker()) {
+            startWorker(launch, aether, addresses, status);
+        } else {
+            var feed = new Feed(aether, new Seal(keys), status);
+            healthPort.createContext(Feed.PATH, feed::respond);
+            startPart("feed", feed::forget, status);
+            startPart("keeper", new Keeper(aether, new Store(volume, launch.tmp().resolve("download.jar")), status)::keep, status);
+            startPart("write probe", new WriteProbe(aether, notes, status)::probe, status);
+        }
         startPart("reporter", new Reporter(settings, aether, addresses, volume, notes, status)::report, status);
         watchUntilStopped(watcher);
+    }
+
+    private static void startWorker(Launch launch, Aether aether, Addresses addresses, Status status) throws IOException {
+        var settings = launch.settings();
+        if (settings.slots().stream().anyMatch(slot -> slot.name().equals(settings.slotName()))) {
+            throw new StartFailure(settings.slotName() + " is a core node, but has the command of a worker");
+        }
+        var subscriber = new Subscriber(settings, new Seal(launch.keys()), addresses, status);
+        var installer = new Installer(aether, subscriber::download, launch.renderSettings(), Volume.deleteTree(launch.tmp().resolve("worker")));
+        startPart("subscriber", subscriber::poll, status);
+        startPart("follower", new Follower(aether, installer, status)::follow, status);
+        Runtime.getRuntime().addShutdownHook(new Thread(subscriber::announceStop));
     }
 
     private static void requireModule(String name) {

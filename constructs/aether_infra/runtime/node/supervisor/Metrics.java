@@ -15,15 +15,23 @@ final class Metrics {
 
     private Metrics() {}
 
-    static String format(Status status, Status.Round round, int restarts, boolean isStorageWritable) {
+    static String format(Status status, Status.Round round, boolean isWorker, int restarts, boolean isStorageWritable) {
         var now = round.snapshot();
         var metrics = new Metrics();
-        metrics.add("core_node", true);
+        metrics.add("core_node", !isWorker);
         metrics.add("joined", round.joinedAt() > 0 && round.isMember());
         metrics.add("serving", round.gates().isServing());
-        metrics.add("core_nodes", now.own().size());
-        metrics.add("core_nodes_seen", now.liveVoters().size());
-        metrics.add("quorum", Quorum.of(now.own().size()));
+        if (isWorker) {
+            metrics.add("worker_generation", status.progress.generation());
+            status.progress.running().forEach(id -> metrics.add("worker_application{application=\"%s\",version=\"%s\"}"
+                    .formatted(Desired.nameOf(id), id.substring(id.lastIndexOf(':') + 1)), 1));
+        } else {
+            metrics.add("core_nodes", now.own().size());
+            metrics.add("core_nodes_seen", now.liveVoters().size());
+            metrics.add("quorum", Quorum.of(now.own().size()));
+            metrics.add("storage_writable", isStorageWritable);
+            metrics.add("writes_failing", now.hasLasted(Condition.WRITES_FAIL, ELECTION_SECONDS));
+        }
         metrics.add("restarts_total", restarts);
         for (var problem : Problem.values()) {
             metrics.add("problem{cause=\"" + problem.word() + "\"}", status.problems.contains(problem));
@@ -34,8 +42,6 @@ final class Metrics {
             metrics.add("request_errors_total", counts.errors());
             metrics.add("requests_shed_total", counts.shed());
         });
-        metrics.add("storage_writable", isStorageWritable);
-        metrics.add("writes_failing", now.hasLasted(Condition.WRITES_FAIL, ELECTION_SECONDS));
         var applications = new TreeMap<>(status.applications);
         applications.forEach((name, state) -> metrics.add("application_running" + label(name), state.isRunning()));
         applications.forEach((name, state) -> metrics.add("application_complete" + label(name), state.isComplete()));

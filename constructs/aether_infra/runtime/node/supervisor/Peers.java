@@ -3,7 +3,7 @@ package aetherinfra.supervisor;
 import module java.base;
 
 /** Exchanges reports with the supervisors of all slots. */
-final class Peers {
+final class Peers implements Role {
     /** The current list of slots on Kubernetes, which updates no pod before the added pods are ready. */
     private static final Path CURRENT_LIST = Path.of("/run/aether/peers");
 
@@ -20,13 +20,24 @@ final class Peers {
         slots = settings.slots();
     }
 
+    @Override
+    public String drawId() {
+        return settings.ownSlot().drawId();
+    }
+
+    @Override
+    public Decision decide(Snapshot now) {
+        return Decider.decide(now);
+    }
+
     /** The number of slots that are not retiring. A list that has grown has no retiring slots. */
-    int size() {
+    @Override
+    public int size() {
         return slots.size() > settings.slots().size() ? slots.size() : settings.size();
     }
 
-    /** The document for this slot's `/slot`. */
-    String format(Report report) {
+    @Override
+    public String format(Report report) {
         var document = new TreeMap<>(report.toMap());
         document.put("cluster", settings.text("AETHER_CLUSTER_NAME"));
         document.put("signature", keys.sign(report.id()));
@@ -34,7 +45,8 @@ final class Peers {
     }
 
     /** Requests every report at once. That includes this slot's, which shows whether its name leads to this node. */
-    List<Sighting> observe() {
+    @Override
+    public List<Sighting> observe() {
         followCurrentList();
         var pending = slots.stream().map(slot -> CompletableFuture.supplyAsync(() -> observe(slot), requests)).toList();
         return pending.stream().map(CompletableFuture::join).toList();

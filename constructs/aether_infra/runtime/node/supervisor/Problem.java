@@ -4,7 +4,8 @@ import module java.base;
 
 /** The causes of failed requests that Aether does not report. `operations/causes.py` explains their words. */
 enum Problem {
-    OVERLOADED, SHEDDING, APPLICATION_PORT, MANAGEMENT_PORT, DNS, DATA_HUNG, TMP_FULL, SUPERVISOR, NOT_SERVING, HEAP;
+    OVERLOADED, SHEDDING, APPLICATION_PORT, MANAGEMENT_PORT, DNS, DATA_HUNG, TMP_FULL, SUPERVISOR, NOT_SERVING, HEAP,
+    BEHIND, NO_RECORD;
 
     String word() {
         return name().toLowerCase(Locale.ROOT).replace('_', '-');

@@ -20,6 +20,7 @@ final class Reporter {
     private final Status status;
     private final Cpu cpu;
     private final Requests requests = new Requests(Path.of("/tmp"));
+    private final boolean isWorker;
     private final Clock sinceLogged = new Clock();
 
     Reporter(Settings settings, Aether aether, Addresses addresses, Volume volume, Notes notes, Status status) {
@@ -29,6 +30,7 @@ final class Reporter {
         this.notes = notes;
         this.status = status;
         cpu = new Cpu(settings.taskCpus());
+        isWorker = settings.isWorker();
     }
 
     /** Runs one round, and returns the seconds until the next. */
@@ -51,7 +53,7 @@ final class Reporter {
             sinceLogged.reset();
         }
         status.problems = problems;
-        status.metrics = Metrics.format(status, round, notes.countRestarts(), volume.isWritable()) + Metrics.select(nodeMetrics);
+        status.metrics = Metrics.format(status, round, isWorker, notes.countRestarts(), volume.isWritable()) + Metrics.select(nodeMetrics);
     }
 
     private String readNodeMetrics() {
@@ -71,11 +73,13 @@ final class Reporter {
                 case SHEDDING -> requests.isShedding();
                 case APPLICATION_PORT -> round.gates().isServing() && !aether.applicationsRespond();
                 case MANAGEMENT_PORT -> now.is(Condition.LIVE) && now.hasLasted(Condition.SILENT, Timeouts.WRITE);
-                case DNS -> addresses.isDnsFailing();
+                case DNS -> !isWorker && addresses.isDnsFailing();
                 case DATA_HUNG -> volume.isHung();
                 case TMP_FULL -> new File("/tmp").getUsableSpace() < MIN_FREE_BYTES;
                 case SUPERVISOR -> !status.failingParts.isEmpty();
                 case NOT_SERVING -> now.hasLasted(Condition.IDLE, NOT_SERVING_SECONDS) && !Resizing.mustRetire(now);
+                case BEHIND -> status.progress.isBehind();
+                case NO_RECORD -> status.isCutOff;
                 case HEAP -> Metrics.isHeapFull(nodeMetrics);
             };
             if (isPresent) {

@@ -3,7 +3,7 @@ package aetherinfra.supervisor;
 import module java.base;
 
 /** What the stack tells a node: its environment variables, and the arguments of `start.sh`. */
-record Settings(Map<String, String> variables, boolean hasRepairs, List<String> command) {
+record Settings(Map<String, String> variables, boolean isWorker, boolean hasRepairs, List<String> command) {
     /** Reads the variables as UTF-8. `System.getenv` would damage a password in an image without a UTF-8 locale. */
     static Settings read(String[] arguments) throws IOException {
         var variables = new HashMap<String, String>();
@@ -11,7 +11,12 @@ record Settings(Map<String, String> variables, boolean hasRepairs, List<String> 
             var parts = entry.split("=", 2);
             variables.put(parts[0], parts.length == 2 ? parts[1] : "");
         }
-        return new Settings(variables, arguments[0].equals("on"), List.of(arguments).subList(1, arguments.length));
+        boolean isWorker = arguments[0].equals("worker");
+        if (isWorker && variables.getOrDefault("NODE_ID", "").isEmpty()) {
+            variables.put("NODE_ID", "worker-" + HexFormat.of().toHexDigits(new SecureRandom().nextInt()));
+        }
+        var rest = List.of(arguments).subList(isWorker ? 1 : 0, arguments.length);
+        return new Settings(variables, isWorker, rest.getFirst().equals("on"), rest.subList(1, rest.size()));
     }
 
     String text(String name) {

@@ -38,6 +38,12 @@ final class Status {
     // Written by the keeper.
     volatile Map<String, ApplicationState> applications = Map.of();
 
+    // Written on a worker, by the subscriber and the follower. The report has its path on the health port as its key.
+    volatile Optional<Offer> offer = Optional.empty();
+    volatile Map<String, String> workerReport = Map.of();
+    volatile boolean isCutOff;
+    volatile Follower.Progress progress = Follower.Progress.NONE;
+
     // Written by the reporter.
     volatile Set<Problem> problems = Set.of();
     volatile String metrics = "";

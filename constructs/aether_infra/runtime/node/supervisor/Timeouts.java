@@ -45,5 +45,12 @@ final class Timeouts {
     /** The time between two test writes, while they succeed. */
     static final int PROBE = 30;
 
+    /** How long a worker may take to read and to run the record, before it reports a problem. */
+    static final int FOLLOW = 60;
+    /** How long the leader keeps the report of a worker that no longer asks for the record. */
+    static final int SILENT_WORKER = 60;
+    /** The same for a worker that has stopped on purpose. Its platform may list it for some more minutes. */
+    static final int STOPPED_WORKER = 600;
+
     private Timeouts() {}
 }

@@ -11,7 +11,7 @@ final class Watcher {
     private final Settings settings;
     private final Launch launch;
     private final Aether aether;
-    private final Peers peers;
+    private final Role role;
     private final Volume volume;
     private final Notes notes;
     private final Status status;
@@ -19,11 +19,11 @@ final class Watcher {
     private Run run;
     private Gates gates = Gates.CLOSED;
 
-    Watcher(Launch launch, Aether aether, Peers peers, Volume volume, Notes notes, Status status) {
+    Watcher(Launch launch, Aether aether, Role role, Volume volume, Notes notes, Status status) {
         this.settings = launch.settings();
         this.launch = launch;
         this.aether = aether;
-        this.peers = peers;
+        this.role = role;
         this.volume = volume;
         this.notes = notes;
         this.status = status;
@@ -32,8 +32,8 @@ final class Watcher {
     }
 
     private void beginRun() {
-        run = new Run(settings.ownSlot().drawId());
-        status.report = peers.format(report(false));
+        run = new Run(role.drawId());
+        status.report = role.format(report(false));
     }
 
     /** Runs one round, and returns the seconds until the next. */
@@ -41,7 +41,7 @@ final class Watcher {
         signals.feedWatchdog();
         run.process().filter(process -> !process.isRunning()).ifPresent(this::handleExit);
         var now = observe();
-        var decision = Decider.decide(now);
+        var decision = role.decide(now);
         // A decision to wait is logged when its reason changes, and any other each time.
         if (decision.action() == Action.WAIT || decision.action() == Action.DRAIN) {
             logChange(decision, now);
@@ -65,8 +65,8 @@ final class Watcher {
         run.set(Condition.OVERLOADED, status.isOverloaded);
         run.set(Condition.IDLE, run.phase() == Phase.JOINED && !gates.isServing());
         run.set(Condition.READY, gates.isReady() && run.phase() == Phase.JOINED);
-        status.report = peers.format(report(false));
-        var sightings = peers.observe(); // This can change the size in the report.
+        status.report = role.format(report(false));
+        var sightings = role.observe(); // This can change the size in the report.
         var first = new Snapshot(report(false), sightings, run.view(), run.findings.applications, Map.of(),
                 notes.departure(), settings.platform());
         var derived = first.derivedConditions();
@@ -75,7 +75,7 @@ final class Watcher {
     }
 
     private Report report(boolean isStopping) {
-        return run.report(peers.size(), settings.revision(), gates.isServing(), isStopping);
+        return run.report(role.size(), settings.revision(), gates.isServing(), isStopping);
     }
 
     private void publish(Snapshot now, Gates next, String reason) {
@@ -97,7 +97,7 @@ final class Watcher {
                 notes.recordStart();
                 signals.resetDrain();
                 run.start(new NodeProcess(launch.describe(now, decision.roster(), prepareStorage())), decision.roster());
-                status.report = peers.format(report(false));
+                status.report = role.format(report(false));
             }
             case SIT, SERVE -> {
                 logAction(decision, now);
@@ -152,7 +152,7 @@ final class Watcher {
     private void leave(String reason, boolean isJoined) {
         gates = new Gates(false, isJoined, false);
         var own = report(true);
-        status.report = peers.format(own);
+        status.report = role.format(own);
         status.round.ifPresent(last -> publish(last.snapshot().withOwn(own), gates, reason));
     }
 

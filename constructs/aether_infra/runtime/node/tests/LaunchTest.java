@@ -11,7 +11,7 @@ final class LaunchTest {
         for (int index = 0; index < namesAndValues.length; index += 2) {
             variables.put(namesAndValues[index], namesAndValues[index + 1]);
         }
-        return new Settings(variables, true, List.of());
+        return new Settings(variables, false, true, List.of());
     }
 
     private static Launch launch(Path tmp, Settings settings) {
@@ -118,7 +118,7 @@ final class LaunchTest {
             status.round = Optional.of(round);
             status.problems = Set.of(Problem.DATA_HUNG);
             status.requests = Optional.of(new Requests.Counts(9, 1, 4));
-            status.metrics = Metrics.format(status, round, 2, true);
+            status.metrics = Metrics.format(status, round, false, 2, true);
             for (var path : List.of("/serving", "/member", "/data-hung")) {
                 port.get(path, 60);
             }
