@@ -1,7 +1,7 @@
 """Steps that release under traffic on real core nodes of Aether 1.0.0-rc4.
 
-It takes the arguments of `rejoining_cluster.py`. In the directory of the step `sell`, `Till` of `feature_builds.py` must
-have built all `VERSIONS`.
+It takes the arguments of `rejoining_cluster.py`. In the directory of the step `sell`, `Till` of `feature_builds.py`
+must have built all `VERSIONS`.
 """
 
 import itertools
