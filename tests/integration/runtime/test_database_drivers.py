@@ -201,7 +201,7 @@ def control(start):
         yield drivers
 
 
-def test_both_drivers_return_the_same_values_at_every_run(repaired, control):
+def test_both_kinds_of_url_read_the_same_values_at_every_run(repaired, control):
     random = Random(1)
     values = {
         type_: [*edges, None, *(draw_value(random, type_) for _ in range(12 * (type_ in OWN_GETTERS)))]
@@ -289,6 +289,16 @@ def test_an_instant_is_stored_unchanged_in_any_time_zone(start, zone):
     )
 
 
+def test_only_async_url_has_numbered_placeholders_and_pgsql(repaired):
+    repaired.connect()
+    assert repaired.query("SELECT $1::text AS v", "String=a") == "a"
+    repaired.connect("jdbc_url")
+    assert "index is out of range" in repaired.query("SELECT $1::text AS v", "String=a")
+    assert "@PgSql needs async_url" in repaired.query("SELECT 1 AS v", command="pgsql")
+    seconds = "SELECT extract(epoch FROM ?::timestamptz)::int AS v"
+    assert repaired.query(seconds, "Instant=1970-01-01T00:00:00Z") == "0"
+
+
 def test_arrays_are_read_as_exactly_as_other_values(repaired):
     """The repositories that `@PgSql` generates read arrays with `getObject`."""
 
@@ -334,6 +344,14 @@ def test_only_a_statement_that_has_not_committed_may_be_retried(repaired, url_ke
     assert classify("SELECT pg_sleep(60)") == "TimedOut, transient"
     assert classify("SELECT pg_terminate_backend(pg_backend_pid())") == "QueryFailed"
     assert classify("SELECT 1") == "1"
+
+
+@pytest.mark.parametrize("url_key", SCHEMES)
+def test_a_transaction_that_has_rolled_back_reports_no_commit(repaired, control, url_key):
+    for drivers in (repaired, control):
+        drivers.connect(url_key)
+    assert "transaction is aborted" in repaired.query("SELECT 1 / 0", command="ignore")
+    assert control.query("SELECT 1 / 0", command="ignore") == "0"
 
 
 def test_a_transaction_that_a_plain_statement_has_begun_does_not_reach_the_next_one(repaired):
@@ -403,7 +421,7 @@ def test_no_password_reaches_an_error_or_the_log(repaired, command):
 
 
 @pytest.mark.parametrize("url_key", SCHEMES)
-def test_the_server_is_verified_against_the_datasources_ca(repaired, control, url_key):
+def test_ca_certificates_verifies_the_server(repaired, control, url_key):
     stranger = create_certificate(repaired.directory, "stranger").read_text("utf-8")
     both = stranger + repaired.database.ca.read_text("utf-8")
 
@@ -459,7 +477,7 @@ def test_async_url_obeys_sslmode(repaired, control, command):
     assert query("?sslmode=verify-full", drivers=control) == "f"
 
 
-def test_only_a_migrations_statement_may_exceed_the_timeout(repaired, control):
+def test_the_timeout_limits_statements_except_those_of_migrations(repaired, control):
     slow = "SELECT 'done' AS v FROM pg_sleep(4)"
     for drivers in (repaired, control):
         drivers.connect(pool_config={"connection_timeout": "3s"})
@@ -486,7 +504,7 @@ def freeze(processes):
             os.kill(int(each), signal.SIGCONT)
 
 
-def test_connections_to_a_silent_server_fail_at_most_one_query(repaired, control):
+def test_a_silent_server_fails_at_most_one_query(repaired, control):
     backend = "SELECT pg_backend_pid() AS v FROM pg_sleep(1)"
     repaired.connect(pool_config={"connection_timeout": "4s", "max_connections": 5})
     old = set(repaired.query(backend, "Integer=5", command="fill").split())
@@ -504,7 +522,7 @@ def test_connections_to_a_silent_server_fail_at_most_one_query(repaired, control
         pool.submit(control.query, "SELECT 1 AS v").result(8)
 
 
-def test_a_failed_first_connection_is_retried(repaired):
+def test_a_datasource_connects_after_its_first_attempt_has_failed(repaired):
     database = repaired.database
     # A wrong password must fail at once, and not after this timeout.
     keys = {"username": "with_password", "password": "right", "pool_config": {"connection_timeout": "10m"}}

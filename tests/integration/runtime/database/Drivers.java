@@ -59,6 +59,8 @@ public final class Drivers {
                 .flatMap(db -> db.queryOne(sql, row -> row.getObject("v", ARRAYS.get(parameters[0])).map(Arrays::deepToString)));
             case "retry" -> resources.provide(SqlConnector.class, section, slice).flatMap(db -> db.update(sql))
                 .map(String::valueOf).recover(cause -> cause.getClass().getSimpleName() + (cause.isTransient() ? ", transient" : ""));
+            case "ignore" -> resources.provide(SqlConnector.class, section, slice)
+                .flatMap(db -> db.transactional(tx -> tx.update(sql).recover(_ -> 0)));
             case "migrate" -> migrations.connector(section).flatMap(db -> db.transactional(tx -> tx.queryOne(sql, text)));
             case "update" -> resources.provide(SqlConnector.class, section, slice).flatMap(db -> db.update(sql));
             case "read" -> resources.provide(SqlConnector.class, section, slice)
