@@ -77,6 +77,28 @@ def test_data_in_the_cluster_is_rejected_beside_workers(cluster, deploy):
     assert deploy(STREAM_READER)[0] == 0
 
 
+@pytest.mark.parametrize(
+    ("type_", "given", "error", "remedy"),
+    [
+        (
+            "SqlConnector",
+            "database.audit.async_url",
+            "the nodes have no datasource [database]",
+            "database.jdbc_url",
+        ),
+        ("PgSqlConnector", "database.jdbc_url", "@PgSql needs async_url in [database]", "database.async_url"),
+    ],
+)
+def test_a_datasource_must_be_in_the_nodes_settings(cluster, deploy, type_, given, error, remedy):
+    descriptor = f"resource.0.type={type_}\nresource.0.config=database\n"
+    defaults = '[database]\nasync_url = "postgresql://localhost/shop"\n'
+    cluster.settings[given] = "a URL"
+    code, output = deploy(descriptor, defaults)
+    assert (code, error in output, cluster.state.files) == (2, True, {})
+    cluster.settings[remedy] = "a URL"
+    assert deploy(descriptor, defaults)[0] == 0
+
+
 def test_a_schedule_needs_its_times(deploy):
     code, output = deploy(SCHEDULE)
     assert (code, "[scheduling.cleanup] has neither interval nor cron" in output) == (2, True)

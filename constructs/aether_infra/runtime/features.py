@@ -16,6 +16,7 @@ ACCEPTANCE: Final = ("applications", "accept_data_loss")
 """The table and the key in the nodes' settings with which a user accepts the loss of `VOLATILE` data."""
 REACTIVE_TYPES: Final = {"scheduled": "Scheduled", "stream": "StreamSubscriber", "subscription": "Subscriber"}
 """The type of the resource that calls a method, by its category in a slice's descriptor."""
+DATASOURCE_TYPES: Final = frozenset({"PgSqlConnector", "SqlConnector"})
 TOPIC_TYPES: Final = frozenset({"Publisher", "Subscriber"})
 VOLATILE: Final = {
     "ContentStore": "the content store",
@@ -52,6 +53,8 @@ def check_features(
         return
     for type_, table in resources:
         yield from _check_table(name, type_, table, settings)
+        if type_ in DATASOURCE_TYPES:
+            yield from _check_datasource(name, type_, table, node_settings)
     volatile = _describe_volatile(resources, settings)
     if volatile and node_settings.get(".".join(ACCEPTANCE), "").lower() != "true":
         hint = "use a database, or set {1} = true in [{0}] of aether.toml and deploy the cluster first"
@@ -92,6 +95,18 @@ def _check_table(name: str, type_: str, table: str, settings: Mapping[str, str])
             f"has a scheduled task that would never run, because [{table}] has neither interval nor cron"
         )
         yield Problem(name, message, "add one to resources.toml or aether.toml")
+
+
+def _check_datasource(
+    name: str, type_: str, table: str, node_settings: Mapping[str, str]
+) -> Iterator[Problem]:
+    """The nodes take no key of a datasource from `resources.toml`."""
+    if not any(f"{table}.{key}" in node_settings for key in ("async_url", "host", "jdbc_url")):
+        message = f"cannot load, because the nodes have no datasource [{table}]"
+        yield Problem(name, message, "add it to aether.toml, and deploy the cluster first")
+    elif type_ == "PgSqlConnector" and f"{table}.async_url" not in node_settings:
+        message = f"cannot load, because @PgSql needs async_url in [{table}]"
+        yield Problem(name, message, "see `aether-infra docs database`")
 
 
 def _flatten(table: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, str]]:

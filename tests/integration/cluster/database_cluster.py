@@ -21,9 +21,10 @@ from rejoining_cluster import RejoiningCluster, get_health, read_id
 FAILOVER_SECONDS = 60
 RETURN_SECONDS = 15
 """Time from the database's return until the nodes that kept running serve again."""
-OBSERVATION_SECONDS = 45
-"""Longer than Aether's five retries of a slice."""
+OBSERVATION_SECONDS = 30
+"""Several rounds of the supervisors, in which none may make a fault worse."""
 POOL_SIZE = 10
+REFUSAL = "Failed to create SqlConnector"
 REJECTION = "password authentication failed"
 
 
@@ -64,16 +65,19 @@ class DatabaseCluster(RejoiningCluster):
     def count_in_logs(self, text: str) -> int:
         return sum(node.log.read_text("utf-8", "replace").count(text) for node in self.nodes)
 
-    def reject_release(self, directory: str) -> None:
-        """`app deploy` fails while the nodes cannot log in, and their logs have the cause."""
-        self.database.query("ALTER USER aether PASSWORD 'other'")
+    def read_failure(self, *arguments: str | Path) -> str:
+        """The output of a command that must fail."""
         try:
-            output = self.cli("app", "deploy", *sorted(Path(directory).glob("*.jar")))
+            output = self.cli(*arguments)
         except AssertionError as failure:
             log(str(failure))
-        else:
-            raise AssertionError(output)
-        assert self.count_in_logs(REJECTION)
+            return str(failure)
+        raise AssertionError(output)
+
+    def reject_release(self, directory: str) -> None:
+        """`app deploy` fails while the nodes cannot log in, and names the cause."""
+        self.database.query("ALTER USER aether PASSWORD 'other'")
+        assert REJECTION in self.read_failure("app", "deploy", *sorted(Path(directory).glob("*.jar")))
         self.database.query(f"ALTER USER aether PASSWORD '{PASSWORD}'")
 
     def failover(self) -> None:
@@ -109,10 +113,9 @@ class DatabaseCluster(RejoiningCluster):
         others = [each for each in self.nodes if each is not node]
         node.may_restart = True
         with self.sparing(node):
-            failures = self.count_in_logs("Transient failure")
             self.database.stop()
             self.kill_containers({node: 1})
-            self.wait_for("the slice fails", lambda: self.count_in_logs("Transient failure") > failures)
+            self.wait_for("the slice fails", lambda: REFUSAL in node.log.read_text("utf-8", "replace"))
             time.sleep(OBSERVATION_SECONDS)
             self.database.start(self.database.active)
             returned_at = time.monotonic()
@@ -138,6 +141,7 @@ class DatabaseCluster(RejoiningCluster):
                 assert not is_serving(node)
                 assert all(visit(each) for each in self.nodes if each is not node)
                 time.sleep(1)
+            assert node.id in self.read_failure("status")
             self.stop_for_update(node, good)
             self.wait_until_healthy("the password corrected")
         node.may_restart = False

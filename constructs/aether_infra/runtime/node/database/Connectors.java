@@ -7,7 +7,6 @@ import org.pragmatica.aether.resource.db.PgSqlConnector;
 import org.pragmatica.aether.resource.db.SqlConnector;
 import org.pragmatica.aether.slice.PgNotificationSubscriber;
 import org.pragmatica.aether.slice.ProvisioningContext;
-import org.pragmatica.aether.slice.ResourceCapacityExhausted;
 import org.pragmatica.config.ConfigService;
 import org.pragmatica.lang.Option;
 import org.pragmatica.lang.Promise;
@@ -45,9 +44,6 @@ public class Connectors implements ResourceFactory<SqlConnector, DatabaseConnect
         }
     }
 
-    /// After any other error on one node, the leader would never again start the slice on any node.
-    private record Unavailable(String message) implements ResourceCapacityExhausted {}
-
     @Override
     public Class<?> resourceType() {
         return SqlConnector.class;
@@ -81,7 +77,7 @@ public class Connectors implements ResourceFactory<SqlConnector, DatabaseConnect
             if (connector.isFailure()) {
                 datasource.release();
             }
-            return connector.mapError(cause -> new Unavailable(cause.message()));
+            return connector;
         });
     }
 
