@@ -30,7 +30,18 @@ REJECTED_SETTINGS: Final = {
     ),
 }
 """The message and the hint for each key or table."""
-HTTP_1: Final = ("h1", "http1", "http/1.1")
+RESTRICTED_KEYS: Final = {
+    "protocol": (
+        ("h1", "http1", "http/1.1"),
+        "must be HTTP/1.1, because the repairs check no request that arrives over HTTP/3",
+    ),
+    # HttpRoutePublisher.resolveLocal selects the policy among the routes of all versions, whatever the header says.
+    "api_versioning_detection": (
+        ("path", "url", "uri"),
+        'must be "path", because with a header, a route can run with the policy of another version',
+    ),
+}
+"""The safe values of some keys in `[app-http]`, and the message for any other."""
 BACKUP_VARIABLE: Final = "AETHER_BACKUP_ENABLED"
 
 
@@ -39,9 +50,9 @@ def find_setting_errors(cluster: AetherCluster) -> Iterator[Problem]:
     for names, (message, hint) in REJECTED_SETTINGS.items():
         if _read_setting(cluster, names) is not None:
             yield Problem(".".join(names), message, hint)
-    if str(cluster.settings.get("app-http", {}).get("protocol", "h1")).strip().lower() not in HTTP_1:
-        message = "must be HTTP/1.1, because the repairs check no request that arrives over HTTP/3"
-        yield Problem("app-http.protocol", message, "remove it")
+    for key, (accepted, message) in RESTRICTED_KEYS.items():
+        if str(cluster.settings.get("app-http", {}).get(key, accepted[0])).strip().lower() not in accepted:
+            yield Problem(f"app-http.{key}", message, "remove it")
     if not isinstance(_read_setting(cluster, ACCEPTANCE), bool | None):
         yield Problem(".".join(ACCEPTANCE), "must be true or false")
     if BACKUP_VARIABLE in cluster.variables:

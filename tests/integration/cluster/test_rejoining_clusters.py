@@ -3,6 +3,7 @@
 `runtime/node/tests/` covers the same decisions without real nodes. The applications need Maven, and rc4's SDK.
 """
 
+import json
 import subprocess
 import sys
 
@@ -11,6 +12,8 @@ from bare_nodes import build_application
 from cluster_scenarios import MARKS, NODE_JAR, NODE_RELEASE, run_steps
 from feature_builds import Till, build_club, build_journal, build_other
 from floods import build_work
+from shop import build_shop
+from shop_requests import ORIGIN, PUBLIC_ROUTES
 
 from aether_infra.cluster.aether_versions import RC4_RELEASE
 
@@ -214,3 +217,22 @@ def test_each_migration_runs_once_whatever_fails(subtests, releases, write):
     run_steps(
         subtests, "migrating_cluster.py", stack, f"open_database={builds}", "start", *steps, jar=NODE_JAR
     )
+
+
+def test_every_node_keeps_the_routes_roles_tokens_and_cors(subtests, write, tmp_path):
+    build_shop(tmp_path / "shop")
+    tokens = {
+        "security_mode": "jwt",
+        "jwks_url": "https://10.77.255.254/jwks.json",  # the provider of `shop_cluster.py`
+        "issuer": "login",
+        "audience": "shop",
+        "audience_claim": "client_id",
+    }
+    stack = write(
+        "web",
+        f"--set=cloud.public_routes={json.dumps(PUBLIC_ROUTES)}",
+        f'--set=cloud.cors_origins=["{ORIGIN}"]',
+        *(f"--set=app-http.{key}={value}" for key, value in tokens.items()),
+    )
+    steps = ["start", f"release_shop={tmp_path / 'shop/target'}", "ask_every_node"]
+    run_steps(subtests, "shop_cluster.py", stack, *steps, jar=NODE_JAR)
