@@ -5,6 +5,7 @@ import shutil
 import subprocess
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from hashlib import sha256
 from pathlib import Path
 from zipfile import ZipFile
 
@@ -30,6 +31,17 @@ CALLERS = {
 
 def build_project(directory: Path, name: str, files: Mapping[str, str]) -> list[Path]:
     """Build some sources, and return the JARs of the blueprint and of the slices."""
+    # With BUILD_CACHE, repeated runs of a test skip Maven.
+    project = Path(
+        os.environ.get("BUILD_CACHE", directory), sha256(repr(sorted(files.items())).encode()).hexdigest()
+    )
+    if not (project / f"target/{name}-1.0.0-blueprint.jar").exists():
+        run_maven(project, name, files)
+    shutil.copytree(project / "target", directory / "target")
+    return sorted(jar for jar in directory.glob("target/*.jar") if jar.name != f"{name}-1.0.0.jar")
+
+
+def run_maven(directory: Path, name: str, files: Mapping[str, str]) -> None:
     for path, text in files.items():
         (directory / path).parent.mkdir(parents=True, exist_ok=True)
         (directory / path).write_text(text, "utf-8")
@@ -37,7 +49,6 @@ def build_project(directory: Path, name: str, files: Mapping[str, str]) -> list[
     command = ["mvn", "--batch-mode", "--quiet", "package", f"-Dapplication={name}"]
     environment = os.environ | {"MAVEN_OPTS": "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"}
     subprocess.run(command, cwd=directory, env=environment, check=True, timeout=600)
-    return sorted(jar for jar in directory.glob("target/*.jar") if jar.name != f"{name}-1.0.0.jar")
 
 
 def read_sources(project: Path) -> dict[str, str]:

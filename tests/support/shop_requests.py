@@ -200,6 +200,7 @@ REPAIRED = {
         Row("GET /items/7%2Freviews", 400, caller="nobody"),
     ],
     "public-routes": [Row("GET /items", 401, caller="nobody"), Row("GET /items", 403, caller="stranger")],
+    "callers": [Row("GET /users/salaries", 200, "admin salaries true", "admin")],
     "head": [
         Row("HEAD /echo/a", 200, expects={"Content-Length": str(len('{"text":"a"}'))}),
         Row("HEAD /items/7", 200, caller="nobody"),

@@ -16,7 +16,7 @@ public final class WebRepairs {
     /// The order matters twice. `Routes` inspects the router that `Responses` wraps, and the handlers of `Connections` must
     /// see a request first, which they do because they are added last.
     public static List<Repair> list() {
-        return List.of(new Routes(), new Paths(), new PublicRoutes(), new Head(), new Cors(), new Tokens(), new Bodies(),
-                new Responses(), new SliceErrors(), new NullPromises(), new Retries(), new Connections());
+        return List.of(new Routes(), new Paths(), new PublicRoutes(), new Head(), new Cors(), new Tokens(), new Callers(),
+                new Bodies(), new Responses(), new SliceErrors(), new NullPromises(), new Retries(), new Connections());
     }
 }

@@ -18,7 +18,7 @@ import org.pragmatica.lang.Promise;
         return new Users() {
             public Promise<Handled> find(Login login) { return say("find " + login.name()); }
             public Promise<Handled> me(Empty request) { return say("me " + SecurityContextHolder.isAuthenticated()); }
-            public Promise<Handled> salaries(Empty request) { return say("admin salaries"); }
+            public Promise<Handled> salaries(Empty request) { return say("admin salaries " + SecurityContextHolder.currentContext().map(caller -> caller.hasRole("admin")).or(false)); }
 
             private Promise<Handled> say(String text) { return Promise.success(new Handled(text)); }
         };
