@@ -182,10 +182,9 @@ EXCEPTIONS = [
 REPAIRED = {
     "routes": [
         Row("GET /items/7/typo", 404),
-        Row("GET /items/7/typo", 401, caller="nobody"),
         Row("POST /items/other", 404, body=ITEM),
         Row("DELETE /items/7/tags", 404),
-        Row("GET /orders/7//", 401, caller="nobody"),
+        Row("GET /orders/7//", 404),
         Row("GET /users//salaries", 404),
         Row("DELETE /vault//cache", 404),
         Row("POST /hooks/payments/../../raw", 401, caller="nobody"),
@@ -262,10 +261,15 @@ REPAIRED = {
     ],
 }
 """Each of these requests fails without the repair that lists it."""
-CREDENTIAL_KINDS = [Row("GET /for-keys", 200, "caller "), Row("GET /for-tokens", 200, "caller ")]
-"""Without the repair `tokens`, one of these fails."""
+COMBINED = [
+    Row("GET /for-keys", 200, "caller "),
+    Row("GET /for-tokens", 200, "caller "),
+    Row("GET /items/7/typo", 401, caller="nobody"),
+    Row("GET /orders/7//", 401, caller="nobody"),
+]
+"""The requests that no single repair can list."""
 ROWS = [
     *UNREPAIRED,
     *(row for rows in REPAIRED.values() for row in rows),
-    *CREDENTIAL_KINDS,
+    *COMBINED,
 ]

@@ -18,7 +18,7 @@ from raw_http import read_response
 from shop import CALLERS, TEAMS, add_patterns, build_project, build_shop, read_sources, run_shop
 from shop_requests import (
     ALLOW_ORIGIN,
-    CREDENTIAL_KINDS,
+    COMBINED,
     EXCEPTIONS,
     ORIGIN,
     PUBLIC_ROUTES,
@@ -148,7 +148,7 @@ class TestRepairedNode:
 
     @pytest.mark.parametrize("repair", ["", *REPAIRED])
     def test_each_request_gets_its_response(self, node, repair):
-        assert check(node, REPAIRED.get(repair, [*UNREPAIRED, *CREDENTIAL_KINDS])) == []
+        assert check(node, REPAIRED.get(repair, [*UNREPAIRED, *COMBINED])) == []
 
     def test_the_log_has_each_cause_with_the_id_of_its_request(self, node):
         causes = dict.fromkeys(range(len(EXCEPTIONS)), r"java\.")
