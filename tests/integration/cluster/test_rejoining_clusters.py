@@ -205,12 +205,11 @@ def test_each_migration_runs_once_whatever_fails(subtests, releases, write):
     datasource = {
         "async_url": "postgresql://10.77.255.254:5432/shop?sslmode=disable",
         "username": "shop",
-        "password": "${env:DATABASE_PASSWORD}",
         "pool_config.min_connections": 1,
         "pool_config.max_connections": 1,
     }
     settings = [f"--set=database.async.{key}={value}" for key, value in datasource.items()]
-    stack = write("database", "--set=cloud.environment.DATABASE_PASSWORD=unused", *settings)
+    stack = write("database", *settings)
     builds = ",".join(step.removeprefix("release=") for step in releases.values())
     steps = ["correct", "repeat", "cut_everywhere", "rejoin_after_failure"]
     steps += ["kill_migrating_leader", "restart_without_database"]
