@@ -44,8 +44,8 @@ class MigratingCluster(RejoiningCluster):
         self.builds = {path.name: path for path in map(Path, builds.split(","))}
         run("ip link set lo up")
         cleanup = ExitStack()
-        atexit.register(cleanup.close)
         self.database = cleanup.enter_context(run_shop_database())
+        atexit.register(cleanup.close)
         self.proxy = CuttingProxy(self.database.port)
         listener = socket.create_server((GATEWAY, DATABASE_PORT))
         threading.Thread(target=self.proxy.serve, args=[listener], daemon=True).start()
@@ -93,7 +93,7 @@ class MigratingCluster(RejoiningCluster):
         assert "failed: V2__b.sql" in output
         assert 'column "typo" does not exist' in output
         assert shop.read_notes() == "a"
-        self.deploy_scripts(evolve(shop, version="1.0.2"), {"V1__a": A, "V2__b": B})
+        self.deploy_scripts(shop, {"V1__a": A, "V2__b": B})
         assert shop.read_notes() == "ab"
         self.status()
         self.delete_application()
@@ -142,7 +142,7 @@ class MigratingCluster(RejoiningCluster):
         self.deploy_scripts(shop, INTERRUPTED_RELEASE, "--allow-defects")
         self.deploy_scripts(evolve(shop, name="pong"), OTHER_APPLICATION)
         self.versions = {"ping": "1.0.0", "pong": "1.0.0"}
-        self.database.stop()
+        shop.sql("ALTER ROLE shop NOLOGIN")
         sizes = {node.id: node.log.stat().st_size for node in self.nodes}
         with self.stopped(*self.nodes):
             pass
@@ -150,7 +150,7 @@ class MigratingCluster(RejoiningCluster):
         self.wait_for(
             "a retry", lambda: any(retry in node.log.read_bytes()[sizes[node.id] :] for node in self.nodes)
         )
-        self.database.start()
+        shop.sql("ALTER ROLE shop LOGIN")
         self.wait_for("every node serves", self.is_healthy)
         assert shop.read_notes() == f"{SAMPLE_NOTES}de"
 
