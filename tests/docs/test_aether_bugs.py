@@ -16,8 +16,11 @@ JAVA = SOURCE / "bundle/java"
 PAGE = (ROOT / "docs/reference/aether-bugs.md").read_text("utf-8")
 CHECKS = "Bugs that `app deploy` checks for"
 WORKAROUNDS = "Bugs that the CLI and the supervisor work around"
-NOT_CHECKS = {"release_checks.check_release", "slice_checks._check_envelope"}
-"""One only reports what the checks have found. The other rejects a JAR of another SDK, which is not a bug of Aether."""
+NOT_CHECKS = {
+    "release_checks.check_release",  # It only reports what the checks have found.
+    "release_checks._warn_of_shared_state",  # It reports a limit of our workers on 1.0.0-rc4.
+    "slice_checks._check_envelope",  # A JAR of another SDK is not a bug of Aether.
+}
 
 
 @frozen

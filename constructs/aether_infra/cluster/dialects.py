@@ -75,6 +75,7 @@ class Bug(Enum):
     BLOCKS_ON_TAG_COLLISIONS = auto()  # SliceCodec
     LACKS_RESOURCES = auto()  # SpiResourceProvider
     KEEPS_METHOD_HISTORY = auto()  # MetricsCollector
+    PROTECTS_PUBLIC_ROUTES = auto()  # AppHttpServer.resolveEffectivePolicy
     DISCARDS_PARAMETERS = auto()  # RouteSourceGenerator
     OMITS_CLASSES = auto()  # PackageSlicesMojo
     BINDS_BY_POSITION = auto()  # RouteSourceGenerator

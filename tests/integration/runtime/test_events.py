@@ -71,7 +71,7 @@ def club(running, builds):
     return running
 
 
-def test_publish_fails_until_a_late_subscriber_has_started(running, builds):
+def test_no_event_is_delivered_before_a_late_subscriber_runs(running, builds):
     node = running.node
     gate = node.log.with_name("postal.gate")
     gate.touch()
@@ -84,7 +84,7 @@ def test_publish_fails_until_a_late_subscriber_has_started(running, builds):
 
 
 @pytest.mark.parametrize("fault", ["fail", "hang"])
-def test_a_failed_subscriber_fails_the_publisher_and_is_not_retried(club, fault):
+def test_a_subscribers_failure_reaches_the_publisher_without_a_retry(club, fault):
     assert club.publish(f"{fault}-mailer") == (500 if club.is_repaired else 200, ["mailer", "postal"])
     if club.is_repaired:
         cause = "The subscriber com.example:club-mailer:1.0.0 has failed: " + "out of stock" * (

@@ -12,7 +12,7 @@ from attrs import frozen
 
 from aether_infra.applications.declared_routes import PUBLIC, UNSPECIFIED, DeclaredRoute
 from aether_infra.applications.responses import read_settings
-from aether_infra.cluster.dialects import ALPHA
+from aether_infra.cluster.dialects import Bug
 from aether_infra.cluster.public_routes import ANY, VARIABLE, PublicRoute, parse_entries
 from aether_infra.errors import CommandError
 from aether_infra.remote.management_api import ManagementApi
@@ -102,7 +102,7 @@ def _find_unchecked_access(route: DeclaredRoute) -> Access:
 def read_access_rules(api: ManagementApi) -> AccessRules:
     """Read the settings with which the connected node has started. Raises an AetherInfraError if they are unknown."""
     settings = read_settings(api)
-    if api.dialect is not ALPHA and ENFORCED_KEY not in settings:
+    if not api.dialect.has(Bug.PROTECTS_PUBLIC_ROUTES) and ENFORCED_KEY not in settings:
         raise CommandError(
             "the nodes lack the repairs, so anyone can call each route that is declared `public`"
         )
