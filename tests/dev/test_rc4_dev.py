@@ -121,6 +121,10 @@ def test_without_a_file_the_sdk_selects_the_release_and_each_build_replaces_the_
     [
         ({"envelope": "7"}, "pom.xml"),
         ({"descriptor": "publish.topic.0.config=messaging.orders\n"}, "rename the table"),
+        (
+            {"descriptor": "resource.0.type=SqlConnector\nresource.0.config=database.audit\n"},
+            "restart dev with --database audit=postgresql://",
+        ),
     ],
 )
 def test_a_build_is_checked_before_java_starts(options, cause, computer, capsys):
@@ -129,6 +133,12 @@ def test_a_build_is_checked_before_java_starts(options, cause, computer, capsys)
     assert computer.run("target") == 2
     assert cause in capsys.readouterr().err
     assert not computer.started
+
+
+def test_the_option_provides_a_datasource(computer):
+    computer.node.settings["database.audit.async_url"] = "postgresql://localhost:5432/audit"
+    build("resource.0.type=SqlConnector\nresource.0.config=database.audit\n")
+    assert computer.run("target", "--database=audit=postgresql://me@localhost/audit") == 0
 
 
 @pytest.mark.parametrize(("text", "notes"), [("", 1), ("applications.accept_data_loss = true", 0)])

@@ -12,7 +12,7 @@ from aether_infra.messages.progress import reword_reports
 
 CLEAN_BUILD: Final = "if an earlier build has left files, run `mvn clean package`"
 LOCAL_URL: Final = "postgresql://USER@localhost/DATABASE"
-MISSING_DATABASE: Final = re.compile(r'have no table "(database(?:\.[^"]+)?)"')
+MISSING_DATABASE: Final = re.compile(r'have no (?:table "|datasource \[)(database(?:\.[^"\]]+)?)["\]]')
 RECREATE_DATABASE: Final = "stop dev, recreate your local database, and start dev again"
 SCALE_ADVICE: Final = "Give the nodes more vCPUs, or add workers: see aether-infra docs scale"
 SLOW_NODE: Final = (
