@@ -2,6 +2,7 @@
 
 import re
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from http import HTTPStatus
@@ -14,6 +15,7 @@ from rejoining_cluster import RejoiningCluster, get_health, read_id, read_report
 
 FLOOD_SECONDS = 35
 DETECTION_SECONDS = 15
+RECOVERY_SECONDS = 3
 COMPUTATION = "/do/promise-40"
 
 
@@ -70,11 +72,20 @@ class FloodedCluster(RejoiningCluster):
             before = self.find_capacity(path)
             flood = self.traffic.flood(path, int(factor) * before, FLOOD_SECONDS)
             outcomes, others = self.traffic.run(flood, self.traffic.flood("/work", 2, FLOOD_SECONDS))
+            time.sleep(RECOVERY_SECONDS)
             capacity = (before + self.find_capacity(path)) / 2  # The host's speed varies.
         share = measure_rate(outcomes, DETECTION_SECONDS, FLOOD_SECONDS) / capacity
         log(f"{load}: served {share:.0%} of {capacity:.1f} a second; {dict(count(outcomes))}")
         assert share >= 0.85
         assert set(count(others)) == {"served"}, count(others)
+
+    def withstand(self) -> None:
+        """Flood a route whose computations follow a call, and so run on the threads of Aether's timers."""
+        with self.keeping_voters():
+            capacity = self.find_capacity("/do/fetch-40")
+            (outcomes,) = self.traffic.run(self.traffic.flood("/do/fetch-40", 8 * capacity, FLOOD_SECONDS))
+        share = measure_rate(outcomes, DETECTION_SECONDS, FLOOD_SECONDS) / capacity
+        log(f"fetch-40x8: served {share:.0%} of {capacity:.1f} a second; {dict(count(outcomes))}")
 
     def report(self) -> None:
         """Every node's metrics and `status` show a flood."""

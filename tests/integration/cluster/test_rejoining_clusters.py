@@ -174,7 +174,7 @@ def flood(subtests, write, tmp_path):
 
 def test_floods_are_served_at_capacity_by_three_voters(flood):
     floods = [f"flood={task}x{factor}" for task in ("pool-200", "promise-40") for factor in (2, 4, 8)]
-    flood(*floods, "report")
+    flood(*floods, "withstand", "report")
 
 
 def test_batch_jobs_and_healthy_loads_lose_no_request_on_three_nodes(flood):

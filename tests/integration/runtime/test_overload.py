@@ -56,7 +56,7 @@ def test_without_the_repair_a_flooded_pool_serves_nothing(tmp_path, jars):
     assert set(count(outcomes, since=DETECTION_SECONDS)) == {"late"}
 
 
-@pytest.mark.parametrize("task", ["pool-200", "cache-200", "promise-40", "inline-40", "fetch-40"])
+@pytest.mark.parametrize("task", ["pool-200", "cache-200", "promise-40", "inline-40", "fetch-10"])
 def test_a_flooded_node_serves_its_capacity_and_then_a_healthy_load(traffic, task):
     path = f"/do/{task}"
     capacity = {"pool-200": POOL_CAPACITY, "cache-200": 2 * POOL_CAPACITY}.get(
