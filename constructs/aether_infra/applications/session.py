@@ -16,6 +16,8 @@ from aether_infra.remote.management_api import ApiError
 from aether_infra.remote.member_list import read_membership
 
 POLL_SECONDS: Final = 0.1
+LOCAL_POLL_SECONDS: Final = 0.02
+"""The node of `dev` starts a slice sooner than a cluster is polled."""
 SLOW_SECONDS: Final = 60
 """How long a slow response counts as a sign that the nodes lack CPU. The nodes' CPU reports cover the same period."""
 
@@ -30,6 +32,7 @@ class Session:
         self._leader = ""
         self._leader_since = 0.0
         self._has_warned = False
+        self._is_local = False
         self.load_seconds = 0.0
         """The time that the nodes need to load the JARs of this change. It extends each wait for an instance."""
         self.is_down = False
@@ -55,7 +58,7 @@ class Session:
         while time.monotonic() < self.api.deadline - POLL_SECONDS:
             self.lock.check()
             yield time.monotonic()
-            time.sleep(POLL_SECONDS)
+            time.sleep(min(POLL_SECONDS, LOCAL_POLL_SECONDS) if self._is_local else POLL_SECONDS)
         if problem:
             raise self.timed_out(problem)
 
@@ -63,6 +66,7 @@ class Session:
         """Like `poll`, but only while there is a leader: nothing starts or stops without one."""
         for now in self.poll(problem):
             nodes = read_membership(self.api)
+            self._is_local = nodes.is_local
             leader = nodes.leader if nodes.leader in nodes.connected else ""
             if leader != self._leader:
                 self._leader = leader

@@ -36,7 +36,7 @@ from aether_infra.provisioning.project_directory import find_parent_config
 from aether_infra.remote.executables import handle_signals
 from aether_infra.synth import DEFAULT_CONFIG, FleetError, find_configs
 
-POLL_SECONDS: Final = 0.05
+POLL_SECONDS: Final = 0.02
 STOP_SIGNALS: Final = ("SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT")
 PORT: Final = click.IntRange(1, 65535)
 READY: Final = "Ready"

@@ -11,7 +11,7 @@ from aether_infra.dev.advice import adapt_advice
 from aether_infra.errors import ConfigError, Problem
 from aether_infra.messages.progress import report
 
-QUIET_SECONDS: Final = 0.2
+QUIET_SECONDS: Final = 0.1
 """How long the files must stay as they are, once a build has replaced all of them."""
 PATIENT_SECONDS: Final = 5
 """The same if some are old, missing or unreadable, because the build is probably still running."""
