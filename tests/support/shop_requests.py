@@ -246,9 +246,10 @@ REPAIRED = {
         Row("GET /raw/line-break", 500, expects={"Location": None}),
         Row("GET /raw/invalid-name", 500),
     ],
-    # Of three such calls in a cluster, at least one goes to another node.
-    "slice-errors": [Row("GET /call/404", 404, "no such item")] * 3
-    + [Row("GET /call/409", 422, '"detail":"the name is taken"')] * 3,
+    "slice-errors": [
+        Row("GET /call/404", 404, "no such item"),
+        Row("GET /call/409", 422, '"detail":"the name is taken"'),
+    ],
     "null-promises": [Row("GET /fail/no-promise", 500)],
     "connections": [
         Row(

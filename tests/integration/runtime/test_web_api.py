@@ -1,6 +1,8 @@
 """The guarantees of `docs/how-to/web-api.md` on one real node of Aether 1.0.0-rc4, and a control for each repair."""
 
 import http.client
+import json
+import os
 import re
 import socket
 import subprocess
@@ -250,14 +252,31 @@ def test_aether_needs_no_repair_for_the_other_requests_but_skips_a_role(jars, tm
         assert check(node, [Row("GET /orders/7//", 200, "admin orders", "nobody")]) == []
 
 
+def run_probe(name, omit, *class_path):
+    """Run a source file with Aether's classes and the repairs, and return its results."""
+    command = [find_jdk() / "bin/java", *JAVA_OPTIONS, f"-javaagent:{bundle.NODE_JAR}=on"]
+    command += [f"-Daether-infra.repairs={omit and f'omit={omit}'}"]
+    command += ["-cp", os.pathsep.join(map(str, [NODE_JAR, *class_path])), Path(__file__).with_name(name)]
+    return dict(re.findall(r"RESULT (\w+) (.+)", subprocess.check_output(command, text=True, timeout=300)))
+
+
+@pytest.mark.parametrize("omit", ["", "slice-errors"], ids=["repaired", "control"])
+def test_the_error_of_a_slice_on_another_node_gets_its_status(omit, tmp_path):
+    (tmp_path / "RemoteErrors.errors").write_text("404 .*NotFound.*\n", "utf-8")
+    problems = {
+        name: json.loads(body) for name, body in run_probe("RemoteErrors.java", omit, tmp_path).items()
+    }
+    statuses = {name: problem["status"] for name, problem in problems.items()}
+    mapped = {} if omit else {"matched": 404, "chosen": 409}
+    assert statuses == dict.fromkeys(("matched", "chosen", "unmatched", "of_aether", "forged"), 500) | mapped
+    assert problems["matched"]["detail"] == (
+        "Remote invocation failed: no such item" if omit else "no such item"
+    )
+
+
 @pytest.mark.parametrize("omit", ["", "retries"], ids=["repaired", "control"])
 def test_a_forwarded_post_runs_again_only_after_a_refusal(omit):
-    command = [find_jdk() / "bin/java", *JAVA_OPTIONS, f"-javaagent:{bundle.NODE_JAR}=on"]
-    command += [f"-Daether-infra.repairs={omit and f'omit={omit}'}", "-cp", NODE_JAR]
-    output = subprocess.check_output(
-        [*command, Path(__file__).with_name("Forwarding.java")], text=True, timeout=300
-    )
-    results = dict(re.findall(r"RESULT (\w+) (.+)", output))
+    results = run_probe("Forwarding.java", omit)
     repeated = "sent 2, answered"
     for method in ("GET", "POST", "PATCH"):
         expected = repeated if omit or method == "GET" else "sent 1, failed"
