@@ -53,6 +53,13 @@ def read_build(node):
     return call(node, "/sell/0/probe")[1].get("builds")
 
 
+def count_files(node):
+    """The temporary copies of the slices' JARs."""
+    return sum(
+        b"shop/prices/Prices.class" in jar.read_bytes() for jar in node.log.parent.glob("aether-*.jar")
+    )
+
+
 def test_releases_and_rollbacks_fail_no_request_and_deliver_each_event_once(running, till, app):
     builds = [
         ("1.0.1", "two"),
@@ -70,9 +77,7 @@ def test_releases_and_rollbacks_fail_no_request_and_deliver_each_event_once(runn
     log = running.log.read_text("utf-8")
     traffic.check(log)
     assert len(running.list_active()) == len(till.SLICES)
-    assert sum(
-        b"shop/prices/Prices.class" in jar.read_bytes() for jar in running.log.parent.glob("aether-*.jar")
-    ) == len(till.SLICES)
+    assert count_files(running) == len(till.SLICES)
     fired = [name for name, _ in itertools.groupby(re.findall(r"(?m)^tick (\w+)", log))]
     assert len(fired) <= len(["one", *builds, "first", "second"]), (
         "the schedules of two versions have alternated"
@@ -120,11 +125,12 @@ def test_without_the_repairs_a_broken_version_stops_the_old_one_and_a_snapshot_i
     assert traffic.failures
 
 
-@pytest.mark.parametrize("running", ["switching"], indirect=True)
-def test_without_switching_a_slow_request_fails(running, till, app):
+@pytest.mark.parametrize("running", ["switching,jar-files", "local-calls,jar-files"], indirect=True)
+def test_without_the_repairs_a_slow_request_fails_and_files_pile_up(running, till, app):
     new = till.build("1.0.1", "two")
     with ThreadPoolExecutor() as pool:
         slow = pool.submit(call, running, "/sell/12000/slow")
         time.sleep(0.5)
         assert app("deploy", *new) == 0
         assert slow.result()[0] == 500
+    assert count_files(running) > 2 * len(till.SLICES)
