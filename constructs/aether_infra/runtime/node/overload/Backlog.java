@@ -3,6 +3,8 @@ package aetherinfra.overload;
 import static aetherinfra.overload.Admission.MILLISECOND;
 import static aetherinfra.overload.Admission.SECOND;
 
+import java.util.LongSummaryStatistics;
+
 /// Limits a route's running requests while they queue inside the application, for example for database connections.
 ///
 /// A dependency that slows down looks like such a queue, so a limit begins as an experiment that only delays requests. If
@@ -74,7 +76,8 @@ final class Backlog {
         private final double firstRate;
         private final long since;
         private double rate;
-        private long backlogLatency;
+        private final LongSummaryStatistics latenciesBefore = new LongSummaryStatistics();
+        private final LongSummaryStatistics latenciesAfter = new LongSummaryStatistics();
         private boolean hasHelped;
 
         private long reviewedAt;
@@ -100,10 +103,16 @@ final class Backlog {
         void observe(long startedAt, boolean isSuccess, long now) {
             responses++;
             if (startedAt - since <= 0) {
-                backlogLatency = now - startedAt;
-            } else if (isSuccess && now - startedAt < backlogLatency / 2) {
-                hasHelped = true;
+                latenciesBefore.accept(now - startedAt);
+            } else if (isSuccess && !hasHelped) {
+                latenciesAfter.accept(now - startedAt);
+                hasHelped = countTurnovers() >= 1 && latenciesAfter.getAverage() < latenciesBefore.getAverage() / 2;
             }
+        }
+
+        /// The first responses under a limit are the fastest ones, so they prove nothing until all its places have been used.
+        private double countTurnovers() {
+            return latenciesAfter.getCount() / (1 + firstRate * target / SECOND);
         }
 
         /// Returns whether the limit is still needed, and costs no throughput.
@@ -118,7 +127,8 @@ final class Backlog {
             } else {
                 oddRates++;
             }
-            boolean isRight = wasReached && oddRates < MAX_ODD_RATES;
+            boolean isUseless = !hasHelped && countTurnovers() >= 2;
+            boolean isRight = wasReached && oddRates < MAX_ODD_RATES && !isUseless;
             reviewedAt = now;
             responses = 0;
             wasReached = false;

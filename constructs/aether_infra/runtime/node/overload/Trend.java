@@ -13,6 +13,7 @@ final class Trend {
     private static final long STEP = 100 * MILLISECOND;
     private static final long LONGEST_STEP = 10 * SECOND;
     private static final int MIN_STEPS = 3;
+    private static final double LATEST_CENTER = 0.62;
 
     /// The latency at the first step, and the responses per second since then.
     record Growth(long usualLatency, double rate) {}
@@ -30,6 +31,7 @@ final class Trend {
     private long firstStepAt;
     private long usualLatency;
     private long responses;
+    private double sumOfResponseTimes;
 
     Trend(long now) {
         windowStart = now;
@@ -39,6 +41,7 @@ final class Trend {
     /// Returns null unless this response completes another step of a growth. Errors are no samples: they may skip the queue.
     Growth observe(long latency, boolean isSuccess, int running, long now) {
         responses++;
+        sumOfResponseTimes += now - firstStepAt;
         if (isSuccess) {
             samples++;
             fastest = Math.min(fastest, latency);
@@ -65,11 +68,17 @@ final class Trend {
                 firstStepAt = now;
                 usualLatency = fastest;
                 responses = 0;
-            } else if (steps >= MIN_STEPS && fastest > 2 * usualLatency) {
+                sumOfResponseTimes = 0;
+            } else if (steps >= MIN_STEPS && fastest > 2 * usualLatency && !isSpeedingUp(now)) {
                 return new Growth(usualLatency, (double) responses * SECOND / (now - firstStepAt));
             }
         }
         return null;
+    }
+
+    /// A queue has a constant throughput, so its responses center on the middle of the time since the first step.
+    private boolean isSpeedingUp(long now) {
+        return sumOfResponseTimes / responses > LATEST_CENTER * (now - firstStepAt);
     }
 
     private void mark(int running, long now) {

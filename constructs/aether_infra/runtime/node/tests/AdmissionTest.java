@@ -155,7 +155,8 @@ final class AdmissionTest {
         var flood = node.load("main", "pool:200", 160, 0, 25);
         node.load("main", "pool:1500", 4000, 0.5, 0.501);
         node.run();
-        requireAll(flood, "over after the flood", each -> each.end < 28);
+        requireAll(flood, "limited", each -> each.isRejected() || each.start < 5 || each.end - each.start < 1);
+        requireAll(flood, "over after the flood", each -> each.end < 30);
     }
 
     private static Consumer<SimulatedNode> undisturbed(Work work, double rate, double seconds) {
@@ -203,6 +204,12 @@ final class AdmissionTest {
                 "a cache before a dependency that slows to 8 s", served(
                         (second, random) -> random.nextBoolean() ? "wait:2" : slowDown(8).describe(second, random), 0, 60, 40),
                 "blocking in native code", served((_, _) -> "native:500", 0, 200, 10)));
+    }
+
+    static void testSlowRequestsWhoseLatenciesVaryAreNeverRejected() {
+        for (int seed = 0; seed < 10; seed++) {
+            served((_, random) -> "wait:" + Math.abs(random.nextGaussian(6000, 1500)), 0, 30, 30).accept(SimulatedNode.createWarm(seed));
+        }
     }
 
     static void testAColdNodeMayFallFurtherBehind() {
