@@ -113,9 +113,10 @@ class DatabaseCluster(RejoiningCluster):
         others = [each for each in self.nodes if each is not node]
         node.may_restart = True
         with self.sparing(node):
+            failures = self.count_in_logs(REFUSAL)
             self.database.stop()
             self.kill_containers({node: 1})
-            self.wait_for("the slice fails", lambda: REFUSAL in node.log.read_text("utf-8", "replace"))
+            self.wait_for("the slice fails", lambda: self.count_in_logs(REFUSAL) > failures)
             time.sleep(OBSERVATION_SECONDS)
             self.database.start(self.database.active)
             returned_at = time.monotonic()
@@ -141,7 +142,9 @@ class DatabaseCluster(RejoiningCluster):
                 assert not is_serving(node)
                 assert all(visit(each) for each in self.nodes if each is not node)
                 time.sleep(1)
-            assert node.id in self.read_failure("status")
+            status = self.read_failure("status")
+            assert f"last failed on {node.id}" in status
+            assert REJECTION in status
             self.stop_for_update(node, good)
             self.wait_until_healthy("the password corrected")
         node.may_restart = False

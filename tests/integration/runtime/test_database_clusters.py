@@ -78,9 +78,9 @@ def test_the_clusters_database_survives_a_failover_an_outage_and_a_wrong_passwor
     run_steps(subtests, "database_cluster.py", write_stack(tmp_path), "start", *steps, jar=NODE_JAR)
 
 
-def test_jdbc_survives_a_failover(subtests, tmp_path, release):
+def test_jdbc_survives_a_failover_and_an_outage(subtests, tmp_path, release):
     jar = shutil.copy(NODE_JAR, tmp_path)
     subprocess.run(["sh", ROOT / "images/node-image/add-jdbc-driver.sh", jar], check=True, timeout=500)
     url = f"jdbc:postgresql://{ADDRESS}?sslmode=verify-full&socketTimeout=15&connectTimeout=3"
-    steps = ["start", f"release={release}", "failover", "expect_no_password"]
+    steps = ["start", f"release={release}", "failover", "start_without_database", "expect_no_password"]
     run_steps(subtests, "database_cluster.py", write_stack(tmp_path, jdbc_url=url), *steps, jar=str(jar))
