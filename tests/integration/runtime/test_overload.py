@@ -63,7 +63,10 @@ def test_a_flooded_node_serves_its_capacity_and_then_a_healthy_load(traffic, tas
         task
     ) or traffic.measure_capacity(path)
     outcomes, others = flood(traffic, path, 4 * capacity)
-    assert set(count(outcomes, since=DETECTION_SECONDS)) == {"served", "rejected"}
+    assert set(count(outcomes, since=DETECTION_SECONDS)) == {"served", "rejected"}, (
+        capacity,
+        count(outcomes),
+    )
     # The host's speed varies, so the scenario with three nodes measures the share of the CPU's capacity.
     least = 0.85 * capacity if task == "pool-200" else capacity / 2
     assert measure_rate(outcomes, DETECTION_SECONDS, FLOOD_SECONDS) >= least

@@ -55,7 +55,7 @@ final class Backlog {
     }
 
     void observe(long startedAt, boolean isSuccess, int running, long meanAge, long now) {
-        if (now - startedAt < (limit == null ? meanAge / CHEAP : limit.cheapLatency)) {
+        if (now - startedAt < (limit == null ? findCheapLatency(meanAge) : limit.cheapLatency)) {
             return;
         }
         if (limit != null) {
@@ -67,6 +67,11 @@ final class Backlog {
                 limit = new Limit(target, growth.usualLatency() / 2, growth.rate(), now);
             }
         }
+    }
+
+    /// Half the age suffices for a fast response, so that a queue is found while it is short.
+    private static long findCheapLatency(long meanAge) {
+        return Math.max(meanAge / CHEAP, Math.min(meanAge / 2, SLACK));
     }
 
     /// Admits as many concurrent requests as the route completes within the target latency (Little's law).
@@ -103,10 +108,13 @@ final class Backlog {
         void observe(long startedAt, boolean isSuccess, long now) {
             responses++;
             if (startedAt - since <= 0) {
-                latenciesBefore.accept(now - startedAt);
+                // Only the last requests before the limit have passed the whole queue.
+                if (since - startedAt < target / 4) {
+                    latenciesBefore.accept(now - startedAt);
+                }
             } else if (isSuccess && !hasHelped) {
                 latenciesAfter.accept(now - startedAt);
-                hasHelped = countTurnovers() >= 1 && latenciesAfter.getAverage() < latenciesBefore.getAverage() / 2;
+                hasHelped = countTurnovers() >= 1 && latenciesAfter.getAverage() < latenciesBefore.getAverage() * 3 / 5;
             }
         }
 

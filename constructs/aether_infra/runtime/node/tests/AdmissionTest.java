@@ -97,6 +97,15 @@ final class AdmissionTest {
         });
     }
 
+    static void testAQueueBehindASlowCacheIsFoundLater() {
+        Work work = (_, random) -> "wait:" + 40 * random.nextExponential() + (random.nextBoolean() ? "" : " pool:200");
+        checkServices(List.of(new Service("a slow cache", 40, work)), List.of(2, 8), service -> (node, factor) -> {
+            var flood = node.load("main", work, factor * service.capacity, 0, 45);
+            node.run();
+            requireCapacity(flood, service.capacity, 25, 45);
+        });
+    }
+
     static void testASlightOverloadIsFoundLater() {
         checkServices(List.of(CPU, POOL), List.of(120), service -> (node, percent) -> {
             var flood = node.load("main", service.work, percent * service.capacity / 100, 0, 150);
