@@ -17,6 +17,9 @@ from aether_infra.cluster.tags import Role
 
 SPLIT_TIMEOUT: Final = "90s"
 """How long a node keeps its state without a quorum. After that it exits, so this must outlast a short network cut."""
+COPIED_PARTITIONS: Final = 10_000
+"""How many partitions of streams a joining node may copy at once. Aether copies further ones without their history, and
+later rejects those copies, so that the stream accepts no record after a rolling update."""
 
 
 def list_arguments(cluster: AetherCluster, role: Role) -> list[str]:
@@ -66,6 +69,7 @@ def render_settings(cluster: AetherCluster) -> str:
         "membership": {"split_timeout": SPLIT_TIMEOUT},
         # The JARs that were uploaded to the cluster, and the supervisor's copies of them.
         "slice": {"repositories": ["builtin", "local"]},
+        "streaming": {"reshuffle_concurrency": COPIED_PARTITIONS},
     }
     fixed: dict[str, dict[str, object]] = {
         "cluster": {"nodes": cluster.staying_nodes, "tls": False},
