@@ -20,7 +20,7 @@ from aether_infra.cluster.node_settings import RESERVED_VARIABLES
 from aether_infra.cluster.ports import HealthCheck, Ports
 from aether_infra.cluster.request_limit import LIMIT_VARIABLE, TIMEOUT_VARIABLE
 from aether_infra.runtime import bundle
-from aether_infra.runtime.launch import SPLIT_TIMEOUT
+from aether_infra.runtime.launch import COPIED_PARTITIONS, SPLIT_TIMEOUT
 
 CONFIG_MAP_BYTES = 1 << 20
 """https://kubernetes.io/docs/concepts/configuration/configmap/#motivation"""
@@ -119,6 +119,7 @@ def test_the_default_settings():
         "cluster": {"nodes": 3, "tls": False},
         "membership": {"split_timeout": SPLIT_TIMEOUT},
         "slice": {"repositories": ["builtin", "local"]},
+        "streaming": {"reshuffle_concurrency": COPIED_PARTITIONS},
     }
 
 
