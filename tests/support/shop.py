@@ -80,12 +80,14 @@ def add_patterns(jars: list[Path]) -> list[Path]:
 
 
 @contextmanager
-def run_shop(home: Path, jars: list[Path], public_routes=PUBLIC_ROUTES, **arguments) -> Iterator[LoneNode]:
+def run_shop(
+    home: Path, jars: list[Path], public_routes=PUBLIC_ROUTES, origin=ORIGIN, **arguments
+) -> Iterator[LoneNode]:
     """Run a build on a lone node that has `public_routes` and `cors_origins`."""
     variables = {
         "AETHER_API_KEYS": f"{KEYS};{BACKOFFICE_KEY}:backoffice:admin:VIEWER",
         "AETHER_INFRA_PUBLIC_ROUTES": ",".join(public_routes),
-        "AETHER_INFRA_CORS_ORIGINS": ORIGIN,
+        "AETHER_INFRA_CORS_ORIGINS": origin,
     }
     with run_lone_node(home, variables=variables, **arguments) as node:
         node.deploy(jars)

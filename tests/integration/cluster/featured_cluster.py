@@ -118,6 +118,12 @@ class FeaturedCluster(RejoiningCluster):
         assert len(minutes) == len(set(minutes))
         assert all(b"fired all" in node.log.read_bytes() for node in self.nodes)
 
+    def miss_schedules(self) -> None:
+        """Without the repair `every-node`, a node that starts a slice after another one never fires its schedule."""
+        self.wait_for("a node fires", lambda: self.find_in_logs("fired all"))
+        time.sleep(3 * INTERVAL_SECONDS)
+        assert not all(b"fired all" in node.log.read_bytes() for node in self.nodes)
+
     def lose_data(self) -> None:
         """A restart of all nodes empties the stores, which then work again."""
         confirmed = {store: self.confirmed[store][:20] for store in STORES}

@@ -142,6 +142,21 @@ def test_events_schedules_and_records_survive_all_but_a_restart_of_every_node(su
     run_steps(subtests, "featured_cluster.py", stack, "start", *steps, "use", *faults, jar=NODE_JAR)
 
 
+def test_without_its_repair_a_schedule_for_all_nodes_misses_some(subtests, write, tmp_path):
+    directory = build_journal(tmp_path)[0].parent.rename(tmp_path / "journal-1.0.0")
+    omit = "-Daether-infra.repairs=omit=every-node"
+    stack = write("unscheduled", "--set=applications.accept_data_loss=true", java=f"{SHARED_HOST} {omit}")
+    run_steps(
+        subtests,
+        "featured_cluster.py",
+        stack,
+        "start",
+        f"release={directory}",
+        "miss_schedules",
+        jar=NODE_JAR,
+    )
+
+
 @pytest.fixture(scope="module")
 def sell(tmp_path_factory):
     """The step that starts the traffic of `releasing_cluster.py`."""

@@ -6,7 +6,11 @@ import os
 import re
 import socket
 import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import urlsplit
 from zipfile import ZipFile
@@ -14,6 +18,7 @@ from zipfile import ZipFile
 import httpx
 import pytest
 from bare_nodes import JAVA_OPTIONS, NEEDS_RC4, NODE_JAR
+from browser import browser
 from compile_java import find_jdk
 from lone_node import ADMIN_KEY, CLIENT_KEY
 from raw_http import read_response
@@ -22,6 +27,7 @@ from shop_requests import (
     ALLOW_ORIGIN,
     COMBINED,
     EXCEPTIONS,
+    ITEM,
     ORIGIN,
     PUBLIC_ROUTES,
     REPAIRED,
@@ -32,6 +38,7 @@ from shop_requests import (
 )
 
 from aether_infra.applications.bug_checks.route_access import Mode, read_access_rules
+from aether_infra.cli.main import run
 from aether_infra.remote.management_api import ManagementApi
 from aether_infra.runtime import bundle
 from aether_infra.runtime.routes import DIALECT
@@ -250,6 +257,51 @@ def test_aether_needs_no_repair_for_the_other_requests_but_skips_a_role(jars, tm
     with run_shop(tmp_path, jars, omit="all") as node:
         assert check(node, UNREPAIRED) == []
         assert check(node, [Row("GET /orders/7//", 200, "admin orders", "nobody")]) == []
+
+
+def test_a_browser_lets_only_a_page_of_a_listed_origin_read_responses(jars, tmp_path):
+    server = ThreadingHTTPServer(("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=tmp_path))
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    listed, other = (f"http://{host}:{server.server_port}" for host in ("127.0.0.1", "localhost"))
+    client = CALLERS["client"] | {"Content-Type": "application/json"}
+    with server, run_shop(tmp_path / "node", jars, origin=listed) as node, browser(tmp_path) as page:
+
+        def fetch(path, **options):
+            url = f"http://127.0.0.1:{node.application_port}{path}"
+            read = "async r => `${r.status} ${r.headers.has('X-Request-Id')} ${await r.text()}`"
+            return page.run(f"fetch('{url}', {json.dumps(options)}).then({read}, error => error.name)")
+
+        page.open(listed).until(f"origin == '{listed}'")
+        assert fetch("/items/7") == '200 true {"text":"get 7"}'
+        assert fetch("/items", method="PUT", headers=client, body=ITEM).startswith("200 true {")
+        assert fetch("/users/salaries", headers=client).startswith("403 true {")
+        page.open(other).until(f"origin == '{other}'")
+        assert fetch("/items/7") == fetch("/users/me", headers=client) == "TypeError"
+        server.shutdown()
+
+
+def test_no_check_is_skipped_during_releases(tmp_path, monkeypatch):
+    monkeypatch.setenv("AETHER_API_KEY", ADMIN_KEY)
+    jars = build_shop(tmp_path)
+    guarded = [
+        Row("GET /users/salaries", 403),
+        Row("GET /users/salaries", 401, caller="nobody"),
+        Row("GET /items/7/reviews", 401, caller="nobody"),
+        Row("GET /users/salaries", 200, caller="admin"),
+    ]
+
+    def release(node):
+        for number in range(3):
+            for path in jars:
+                with ZipFile(path, "a") as jar:
+                    jar.writestr(f"build-{number}", "")
+            assert run(["app", "deploy", *map(str, jars), "--url", node.url]) == 0
+
+    with run_shop(tmp_path / "node", jars) as node, ThreadPoolExecutor() as pool:
+        releases = pool.submit(release, node)
+        while not releases.done():
+            assert check(node, guarded) == []
+        releases.result()
 
 
 def run_probe(name, omit, *class_path):
