@@ -52,7 +52,13 @@ final class Formation {
         var offered = now.others().stream().flatMap(each -> each.report().stream()).map(Report::roster)
                 .filter(roster -> roster.contains(now.own().id()) && !isAbandoned(now, roster))
                 .findFirst();
-        return offered.map(Formation::form).orElseGet(() -> decideToPropose(now));
+        return offered.map(roster -> decideToFollow(now, roster)).orElseGet(() -> decideToPropose(now));
+    }
+
+    /** Aether needs the address of every founder, and this slot may resolve a name later than the proposer has. */
+    private static Decision decideToFollow(Snapshot now, List<String> roster) {
+        var unseen = roster.stream().filter(id -> now.sightings().stream().noneMatch(each -> each.matches(report -> report.id().equals(id))));
+        return unseen.findFirst().map(id -> waitFor(Slot.nameOf(id) + " to respond")).orElseGet(() -> form(roster));
     }
 
     /** A slot without a seat of its own must not start, because it could take the seat of another slot that restarts. */

@@ -13,6 +13,11 @@ final class FormationTest {
         new Scene(3).waiting(2, 3).starting(1, 1, 2, 3).seenBy(2).decides(FORM, Scene.id(3, 1));
     }
 
+    static void testASlotFollowsOnlyOnceItReachesEveryFounder() {
+        new Scene(3).waiting(2).starting(1, 1, 2, 3).unseen(GONE, 3).seenBy(2).decides(WAIT, "node-3 to respond");
+        new Scene(5).waiting(2, 3, 5).starting(1, 1, 2, 3, 5).unseen(SILENT, 4).seenBy(2).decides(FORM, Scene.id(5, 1));
+    }
+
     static void testASlotJoinsARunningClusterUnlessThatIsDoomed() {
         new Scene(3).waiting(1).decides(JOIN, "");
         new Scene(5).waiting(1, 2).decides(JOIN, "");
