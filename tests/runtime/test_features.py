@@ -1,4 +1,4 @@
-"""What `app deploy` says about schedules, topics and streams. The descriptors are those of real builds."""
+"""What `app deploy` says about schedules, topics, streams and sizes. The descriptors are those of real builds."""
 
 import zipfile
 
@@ -57,6 +57,14 @@ def test_volatile_data_needs_the_users_consent(cluster, deploy, descriptor, defa
     assert "set accept_data_loss = true in [applications] of aether.toml" in output
     cluster.settings["applications.accept_data_loss"] = "true"
     assert deploy(descriptor, defaults)[0] == 0
+
+
+def test_a_jar_that_would_overrun_the_nodes_connections_is_not_uploaded(cluster, deploy):
+    comment = f"#{'x' * 2**20}\n"
+    code, output = deploy("", comment * 7)
+    assert (code, cluster.state.files) == (2, {})
+    assert "which is more than 7 MiB" in output
+    assert deploy("", comment * 6)[0] == 0
 
 
 def test_the_nodes_settings_decide_whether_a_topic_is_durable(cluster, deploy):

@@ -145,9 +145,9 @@ class ReleasingCluster(FeaturedCluster):
             assert "Nothing was stopped" in release.communicate(timeout=600)[0]
         self.settle(old)
 
-    def large(self) -> None:
+    def large(self, mebibytes: str) -> None:
         name = next(NAMES)
-        with self.start_release(name, mebibytes=32) as release:
+        with self.start_release(name, mebibytes=int(mebibytes)) as release:
             output = release.communicate(timeout=900)[0]
         assert release.returncode == 0, output
         self.settle({name})

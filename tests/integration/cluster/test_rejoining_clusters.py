@@ -94,7 +94,7 @@ def test_a_worker_follows_releases_outlives_the_core_nodes_and_drains(subtests, 
     second = build_application(tmp_path / "build", "ping", "1.0.1")[0].parent.rename(tmp_path / "ping-1.0.1")
     journal, till = (
         build_journal(tmp_path)[0].parent,
-        Till(tmp_path).build("1.0.0", "one", mebibytes=30)[0].parent,
+        Till(tmp_path).build("1.0.0", "one", mebibytes=7)[0].parent,
     )
     stack = write("workers", "--set=cloud.worker_mode=standalone", "--set=applications.accept_data_loss=true")
     steps = ["start", releases["ping"], f"refuse={journal}", "load", f"release={second}", "rollback=ping"]
@@ -173,7 +173,7 @@ def test_releases_and_rollbacks_fail_no_request_and_lose_no_event(subtests, writ
 
 
 def test_every_interrupted_release_ends_with_one_version(subtests, write, sell):
-    faults = ["broken", "kill_cli=Starting", "kill_cli=Saving", "kill_releasing_leader", "large"]
+    faults = ["broken", "kill_cli=Starting", "kill_cli=Saving", "kill_releasing_leader", "large=7"]
     run_steps(subtests, "releasing_cluster.py", write("till"), "start", sell, *faults, "close", jar=NODE_JAR)
 
 
