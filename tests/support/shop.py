@@ -15,6 +15,7 @@ from shop_requests import ORIGIN, PUBLIC_ROUTES
 
 from aether_infra.applications.error_patterns import add_error_patterns
 from aether_infra.applications.jars import read_files
+from aether_infra.cluster.request_limit import LIMIT_VARIABLE
 
 SHOP = APPLICATION.with_name("shop")
 ROUTERS = "META-INF/services/org.pragmatica.aether.http.adapter.SliceRouterFactory"
@@ -81,7 +82,7 @@ def add_patterns(jars: list[Path]) -> list[Path]:
 
 @contextmanager
 def run_shop(
-    home: Path, jars: list[Path], public_routes=PUBLIC_ROUTES, origin=ORIGIN, **arguments
+    home: Path, jars: list[Path], public_routes=PUBLIC_ROUTES, origin=ORIGIN, limit=0, **arguments
 ) -> Iterator[LoneNode]:
     """Run a build on a lone node that has `public_routes` and `cors_origins`."""
     variables = {
@@ -89,6 +90,8 @@ def run_shop(
         "AETHER_INFRA_PUBLIC_ROUTES": ",".join(public_routes),
         "AETHER_INFRA_CORS_ORIGINS": origin,
     }
+    if limit:
+        variables[LIMIT_VARIABLE] = str(limit)
     with run_lone_node(home, variables=variables, **arguments) as node:
         node.deploy(jars)
         yield node

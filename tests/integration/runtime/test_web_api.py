@@ -149,10 +149,10 @@ def list_bodies(node):
 
 
 class TestRepairedNode:
-    @pytest.fixture(scope="class")
+    @pytest.fixture(scope="class", params=[0, 32], ids=["unlimited", "limited"])
     @staticmethod
-    def node(jars, tmp_path_factory):
-        with run_shop(tmp_path_factory.mktemp("node"), jars) as started:
+    def node(request, jars, tmp_path_factory):
+        with run_shop(tmp_path_factory.mktemp("node"), jars, limit=request.param) as started:
             yield started
 
     @pytest.mark.parametrize("repair", ["", *REPAIRED])
