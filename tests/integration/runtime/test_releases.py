@@ -91,9 +91,9 @@ def test_a_version_that_cannot_start_never_serves(running, till, app, capsys):
             r"cannot start: .*this build is broken\nNothing was stopped", capsys.readouterr().err
         )
         assert (traffic.builds, len(running.list_active())) == ({"one one"}, len(till.SLICES))
-        assert app("deploy", *till.build("2.0.0", "mended")) == 0
+        assert app("deploy", *till.build("2.0.0", "fixed")) == 0
     traffic.check(running.log.read_text("utf-8"))
-    assert read_build(running) == "mended mended"
+    assert read_build(running) == "fixed fixed"
 
 
 def test_a_slow_request_outlives_its_version(running, till, app):
