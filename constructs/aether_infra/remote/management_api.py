@@ -76,6 +76,12 @@ def _direct_opener() -> urllib.request.OpenerDirector:
     return urllib.request.build_opener(_NoRedirects, urllib.request.ProxyHandler({}))
 
 
+@cache
+def _proxy_opener() -> urllib.request.OpenerDirector:
+    """Each opener reads all the system's CA certificates, which takes longer than a request."""
+    return urllib.request.build_opener(_NoRedirects)
+
+
 @frozen
 class ManagementApi:
     """The management API of any core node, or the API of the runtime manager."""
@@ -191,7 +197,7 @@ class ManagementApi:
         headers = {"Content-Type": type_}
         if self.key:
             headers["X-API-Key"] = self.key
-        opener = _direct_opener() if is_loopback(self.url) else urllib.request.build_opener(_NoRedirects)
+        opener = _direct_opener() if is_loopback(self.url) else _proxy_opener()
         try:
             request = urllib.request.Request(url, body, headers, method=method)  # noqa: S310 - the operator's URL
             with opener.open(request, timeout=timeout) as response:
