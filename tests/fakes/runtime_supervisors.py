@@ -1,5 +1,6 @@
 """The fake of `runtime_cluster.py` on a port, with the reports that the nodes' supervisors write for the CLI."""
 
+import re
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -9,6 +10,11 @@ from runtime_cluster import RuntimeCluster
 
 from aether_infra.cluster.protocol import Key
 from aether_infra.runtime.responses import slot_of
+
+READABLE = re.compile(
+    r"/health/.*|/api/v1/(whoami|nodes/(status|lifecycle).*|blueprints|slices|routes|metrics.*)"
+)
+"""What a key below ADMIN may read, according to `runtime/node/repairs/Readers.java`."""
 
 
 class SupervisedCluster(RuntimeCluster):
@@ -47,6 +53,12 @@ class SupervisedCluster(RuntimeCluster):
     def _respond(self, method: str, path: str, key: str, body: bytes) -> Response:
         if self.is_stalled and method != "GET":
             return 504, b"The write has timed out"
+        if (
+            method == "GET"
+            and (role := self.keys.get(key, "ADMIN")) != "ADMIN"
+            and not READABLE.fullmatch(path)
+        ):
+            return 403, {"detail": f"Access denied: role {role} cannot access ADMIN endpoint"}
         self._report()
         return self.handle(self.state.live_voters[-1], method, path, key, body)
 

@@ -17,6 +17,7 @@ from aether_infra.cli.main import run
 from aether_infra.cli.target_options import Target
 from aether_infra.cluster.aether_versions import RC4_RELEASE
 from aether_infra.operations import merged_logs
+from aether_infra.operations.connection import READ_ROLES, find_key
 from aether_infra.remote.management_api import ManagementApi
 
 SLICE = "com.example:ping-ping:1.0.0"
@@ -274,3 +275,19 @@ def test_logs_show_the_events_without_our_bookkeeping(url, deploy, monkeypatch):
         for slot in ("node-1", "node-2", "node-3")
     ]
     assert all(abs(entry.time.timestamp() - time.time()) < 600 for entry in entries)
+
+
+@pytest.mark.parametrize("command", [["status"], ["app", "list"]])
+def test_a_reading_command_chooses_a_key_that_the_nodes_accept(cli, deploy, monkeypatch, command):
+    deploy()
+    keys = {"AETHER_API_KEYS": "admin:operator:service:ADMIN;operator:aether-infra:service:OPERATOR"}
+    access = SimpleNamespace(
+        cluster=SimpleNamespace(release=RC4_RELEASE), keys=SimpleNamespace(read=keys.get)
+    )
+    monkeypatch.setenv("AETHER_API_KEY", "operator")
+    code, output = cli(*command)
+    assert code == 1
+    assert "aether-infra key --role admin" in output
+    monkeypatch.delenv("AETHER_API_KEY")
+    monkeypatch.setenv("AETHER_API_KEY", find_key(access, READ_ROLES))
+    assert cli(*command)[0] == 0

@@ -193,7 +193,9 @@ class AetherClient:
         states = _lifecycle_states(await self._query(dialects, "lifecycles"))
         slices = await self._query(dialects, "slices") if "DRAINING" in states.values() else []
         ready = frozenset(node.node_id for node in members.ready)
-        core_cpu = _reported_cpu(await self._query(dialects, "config_overrides"), ready)
+        # On 1.0.0-rc4, the manager's key cannot read these keys. The health port has the same figures.
+        on_alpha = {node: dialect for node, dialect in dialects.items() if dialect is ALPHA}
+        core_cpu = _reported_cpu(await self._query(on_alpha, "config_overrides"), ready)
         return Health(
             ready=ready,
             # A node that responds and is a member of the cluster is alive, even if its health check has moved.

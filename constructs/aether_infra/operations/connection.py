@@ -6,6 +6,7 @@ from typing import Final
 
 from aether_infra.applications.desired import SharedState
 from aether_infra.clouds import CLOUDS
+from aether_infra.cluster.aether_versions import RC4_RELEASE
 from aether_infra.cluster.api_keys import (
     API_KEYS,
     CLIENT_KEY,
@@ -124,6 +125,8 @@ def find_key(access: ClusterAccess, roles: Sequence[Permission]) -> str:
     """Return `$AETHER_API_KEY` if it is set, otherwise the cluster's key for the first role that has a readable one."""
     if key := key_from_environment():
         return key
+    if access.cluster.release == RC4_RELEASE:  # Its nodes show the record and the events only to an admin.
+        return read_key(access, roles[-1])
     for role in roles[:-1]:
         with suppress(AccessError):
             return read_key(access, role)

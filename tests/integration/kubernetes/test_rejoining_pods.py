@@ -6,6 +6,8 @@ The application needs Maven, and rc4's SDK. `pytest -s` prints the CLI's output,
 import subprocess
 import time
 from collections.abc import Iterator
+from contextlib import suppress
+from functools import partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any
@@ -68,6 +70,15 @@ def request(cluster: PodCluster, pod: str, port: int, path: str, key: str = "") 
     return response.json()
 
 
+def responds(url: str, key: str) -> bool:
+    with suppress(urllib3.exceptions.HTTPError):
+        return (
+            urllib3.request("GET", url, headers={"X-API-Key": key}, retries=False, timeout=5).status
+            == HTTPStatus.OK
+        )
+    return False
+
+
 def list_endpoints(cluster: PodCluster) -> set[str]:
     subsets = cluster.core.read_namespaced_endpoints("aether", "aether").subsets or ()
     return {address.target_ref.name for subset in subsets for address in subset.addresses or ()}
@@ -112,4 +123,33 @@ def test_neither_a_rolling_update_nor_a_deleted_pod_fails_a_request(
         replaced = wait_for_voters(cluster, key)
     assert [pod for pod in PODS if replaced[pod] != updated[pod]] == [FIRST]
     assert set(results) == {HTTPStatus.OK}
+    show(run_cli("status"))
+
+
+def test_the_operators_commands_work(jars: list[Path], cluster: PodCluster) -> None:
+    key = deploy(cluster, jars)
+    original = wait_for_voters(cluster, key)
+    show(run_cli("doctor"))
+    assert "the node passes its health check" in run_cli("logs", "--node", FIRST)
+
+    with subprocess.Popen([*CLI, "tunnel", "--port=18080", "--app-port=18070"]) as tunnel:
+        try:
+            wait_until(partial(responds, "http://127.0.0.1:18070/ping", key), TIMEOUT_SECONDS)
+            assert responds("http://127.0.0.1:18080/health/ready", key)
+        finally:
+            tunnel.terminate()
+
+    show(run_cli("restart", FIRST))
+    restarted = wait_for_voters(cluster, key)
+    assert [pod for pod in PODS if restarted[pod] != original[pod]] == [FIRST]
+
+    show(run_cli("key", "rotate"))
+    new_key = subprocess.check_output([*CLI, "key"], text=True, timeout=TIMEOUT_SECONDS).strip()
+    assert new_key != key
+    for each in (key, new_key):
+        wait_for_voters(cluster, each)
+    show(run_cli("key", "retire"))
+    wait_for_voters(cluster, new_key)
+    address = cluster.core.read_namespaced_pod(FIRST, "aether").status.pod_ip
+    assert not responds(f"http://{address}:8070/ping", key)
     show(run_cli("status"))
