@@ -618,6 +618,18 @@ def test_slice_from_maven_is_checked_before_the_stop(
     assert list(fake.loaded) == [f"com.example:demo-hello:{'1.0.0' if code else '1.1.0'}"]
 
 
+def test_a_blueprint_gets_the_newest_published_build_of_a_snapshot(nodes, fake, build, monkeypatch, capsys):
+    jar, toml = build("1.1.0-SNAPSHOT")
+    fake.settings["slice.repositories"] = f"[builtin, local, remote:apps:{nodes.url}/maven/]"
+    monkeypatch.setenv("MAVEN_USERNAME", "reader")
+    monkeypatch.setenv("MAVEN_PASSWORD", "client-key")
+    for text, is_unchanged in [("first", False), ("second", False), ("second", True)]:
+        repack(jar, {"build.txt": text})
+        fake.maven["com.example:demo-hello:1.1.0-SNAPSHOT"] = Path(jar).read_bytes()
+        assert run(["app", "deploy", toml]) == 0
+        assert ("is unchanged" in capsys.readouterr().err) == is_unchanged
+
+
 @pytest.mark.parametrize(("offset", "value"), [(8, 1), (10, 9)], ids=["encrypted", "deflate64"])
 def test_jar_that_java_cannot_read(build, offset, value, capsys):
     jar, toml = build()

@@ -26,11 +26,12 @@ def deploy(cluster, monkeypatch, tmp_path, capsys):
     monkeypatch.setenv("AETHER_API_KEY", "admin")
     monkeypatch.setattr(session, "POLL_SECONDS", 0.01)
 
-    def deploy_(descriptor, defaults=""):
+    def deploy_(descriptor, defaults="", ballast=0):
         jars = write_application(tmp_path)
         with zipfile.ZipFile(jars[0], "a") as jar:
             jar.writestr("META-INF/slice/Features.manifest", descriptor)
             jar.writestr("META-INF/resources.toml", defaults)
+            jar.writestr("ballast", bytes(ballast))
         return run(["app", "deploy", *map(str, jars), "--url", url]), capsys.readouterr().err
 
     with cluster.serve() as url:
@@ -59,12 +60,11 @@ def test_volatile_data_needs_the_users_consent(cluster, deploy, descriptor, defa
     assert deploy(descriptor, defaults)[0] == 0
 
 
-def test_a_jar_that_would_overrun_the_nodes_connections_is_not_uploaded(cluster, deploy):
-    comment = f"#{'x' * 2**20}\n"
-    code, output = deploy("", comment * 7)
+def test_a_jar_of_more_than_32_mib_is_not_uploaded(cluster, deploy):
+    code, output = deploy("", ballast=32 * 2**20)
     assert (code, cluster.state.files) == (2, {})
-    assert "which is more than 7 MiB" in output
-    assert deploy("", comment * 6)[0] == 0
+    assert "which is more than 32 MiB" in output
+    assert deploy("", ballast=31 * 2**20)[0] == 0
 
 
 def test_the_nodes_settings_decide_whether_a_topic_is_durable(cluster, deploy):

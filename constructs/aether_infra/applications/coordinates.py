@@ -11,6 +11,7 @@ from attrs import evolve
 
 from aether_infra.applications.desired import UNKNOWN, Entry, Version
 from aether_infra.applications.jars import Slice
+from aether_infra.applications.maven import is_snapshot
 from aether_infra.applications.packaging.package import Package
 from aether_infra.applications.renaming import rename_slice
 from aether_infra.applications.repository import checksum, read_checksum
@@ -20,7 +21,7 @@ from aether_infra.remote.management_api import ManagementApi
 
 
 def assign_coordinates(api: ManagementApi, new: Package, recorded: Iterable[Version]) -> Package:
-    """Return a version with the suffixes that it needs, and with only the JARs that the repository lacks."""
+    """Return a version with the suffixes that it needs, and with only the JARs that the repository may lack."""
     taken = _TakenCoordinates(api, recorded)
     entries = {entry.artifact: entry for entry in new.version.entries}
     jars = {name: content for name, content in new.jars.items() if name not in new.slices}
@@ -29,7 +30,7 @@ def assign_coordinates(api: ManagementApi, new: Package, recorded: Iterable[Vers
         jar = new.slices[name]
         callees = {each: suffixes[each] for each in jar.dependencies if each in suffixes} if jar else {}
         is_from_maven = entries[name].sha1 == UNKNOWN
-        if is_from_maven and not callees and not _is_snapshot(name):
+        if is_from_maven and not callees and not is_snapshot(name):
             continue
         if not jar:
             raise CommandError(
@@ -41,7 +42,7 @@ def assign_coordinates(api: ManagementApi, new: Package, recorded: Iterable[Vers
             suffixes[name] = suffix
             content = rename_slice(content, suffix, callees)
         entry = entries[name] = _rename(entries[name], suffixes.get(name, ""), content)
-        if taken.read_stored(entry.artifact) != entry.sha1:
+        if not taken.is_kept(entry):
             jars[entry.artifact] = content
     counts = {entries[name].artifact: count for name, count in new.blueprint.instances.items()}
     blueprint = new.blueprint.with_slices(counts, max(counts.values()))
@@ -61,15 +62,18 @@ class _TakenCoordinates:
         self._recorded = {entry.artifact: entry.sha1 for version in recorded for entry in version.entries}
         self._stored: dict[str, str | None] = {}
 
-    def read_stored(self, artifact: str) -> str | None:
-        """The checksum of the JAR in the repository; None if there is none."""
+    def is_kept(self, entry: Entry) -> bool:
+        """Whether the nodes have a JAR. Of one outside the record, they may have kept only the checksum."""
+        return self._recorded.get(entry.artifact) == self._read_stored(entry.artifact) == entry.sha1
+
+    def _read_stored(self, artifact: str) -> str | None:
         if artifact not in self._stored:
             self._stored[artifact] = read_checksum(self._api, artifact)
         return self._stored[artifact]
 
     def needs_suffix(self, artifact: str, content: bytes, suffix: str) -> bool:
         """Whether other bytes have these coordinates, or these bytes already run with the suffix."""
-        known = {self._recorded.get(artifact), self.read_stored(artifact)}
+        known = {self._recorded.get(artifact), self._read_stored(artifact)}
         return artifact + suffix in self._recorded or bool(known - {None, checksum(content)})
 
 
@@ -79,10 +83,6 @@ def _sort_callees_first(slices: Mapping[str, Slice | None]) -> list[str]:
         return list(TopologicalSorter(graph).static_order())
     except CycleError as error:
         raise CommandError(f"slices depend on each other: {' -> '.join(error.args[1])}") from None
-
-
-def _is_snapshot(artifact: str) -> bool:
-    return artifact.endswith("-SNAPSHOT")
 
 
 def _digest(*parts: str) -> str:

@@ -17,7 +17,7 @@ from aether_infra.applications.jars import repository_path
 from aether_infra.errors import CommandError
 
 BUILTIN: Final = "builtin"
-"""The repository in the cluster's memory, which receives uploads."""
+"""The cluster's own repository, which receives uploads."""
 REPOSITORY: Final = re.compile(r"(?i)remote:(?:[^:/\s]+:(?=http))?([^\s,\]\"']+)|\b(builtin|local)\b")
 TIMEOUT_SECONDS: Final = 15
 
@@ -35,6 +35,11 @@ def list_repositories(settings: Mapping[str, str]) -> list[str]:
 def is_remote(repository: str) -> bool:
     """Whether a repository is outside the cluster."""
     return repository not in {BUILTIN, "local"}
+
+
+def is_snapshot(artifact: str) -> bool:
+    """Whether a Maven repository lets the bytes of these coordinates change."""
+    return artifact.endswith("-SNAPSHOT")
 
 
 def download(repository: str, artifact: str) -> bytes | None:

@@ -1,4 +1,4 @@
-"""Transfer JARs to and from the repository in the cluster's memory."""
+"""Transfer JARs to and from the cluster's repository."""
 
 import hashlib
 from contextlib import suppress

@@ -100,8 +100,6 @@ class Dialect:
     """Field of an error response that holds the reason. `detail` belongs to a problem document (RFC 9457)."""
     write_once: bool = False
     """Whether the repository rejects different content for existing coordinates (409) and SNAPSHOT versions (400)."""
-    max_jar_mib: int | None = None
-    """The largest JAR that the nodes can exchange; None if that depends on their repairs."""
     bugs: frozenset[Bug] = frozenset()
 
     def has(self, bug: Bug) -> bool:

@@ -35,7 +35,5 @@ DIALECT: Final = Dialect(
     drained_states=("DRAINING",),
     error_field="detail",
     write_once=True,
-    # The chunks of 32 MiB overran the connections between three nodes for minutes, and their writes failed.
-    max_jar_mib=7,
     bugs=frozenset({Bug.BINDS_BY_POSITION, Bug.SHARES_ROUTES, Bug.MISRECORDS_MIGRATIONS}),
 )

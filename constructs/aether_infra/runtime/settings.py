@@ -28,6 +28,10 @@ REJECTED_SETTINGS: Final = {
         "was removed from Aether, and the nodes would not start",
         "remove it",
     ),
+    ("slice", "artifact_archive_retention"): (
+        "has no effect, because the nodes remove the JARs of stopped slices by themselves",
+        "remove it",
+    ),
 }
 """The message and the hint for each key or table."""
 RESTRICTED_KEYS: Final = {

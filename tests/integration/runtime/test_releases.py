@@ -54,10 +54,13 @@ def read_build(node):
 
 
 def count_files(node):
-    """The temporary copies of the slices' JARs."""
-    return sum(
-        b"shop/prices/Prices.class" in jar.read_bytes() for jar in node.log.parent.glob("aether-*.jar")
-    )
+    """The temporary copies of the slices' JARs that Aether itself writes."""
+    return len([*node.log.parent.glob("aether-*.jar")])
+
+
+def count_instances(node, version):
+    """How often a version of the called slice was loaded."""
+    return node.log.read_text("utf-8").count(f"Resolving artifact com.example:till-prices:{version} ")
 
 
 def test_releases_and_rollbacks_fail_no_request_and_deliver_each_event_once(running, till, app):
@@ -77,11 +80,22 @@ def test_releases_and_rollbacks_fail_no_request_and_deliver_each_event_once(runn
     log = running.log.read_text("utf-8")
     traffic.check(log)
     assert len(running.list_active()) == len(till.SLICES)
-    assert count_files(running) == len(till.SLICES)
+    assert (count_files(running), count_instances(running, "1.0.0")) == (0, 1)
     fired = [name for name, _ in itertools.groupby(re.findall(r"(?m)^tick (\w+)", log))]
     assert len(fired) <= len(["one", *builds, "first", "second"]), (
         "the schedules of two versions have alternated"
     )
+
+
+def test_a_removed_jar_keeps_its_coordinates_and_can_be_deployed_again(running, till, app):
+    first = till.build("1.0.1", "first", mebibytes=20)
+    for jars in (first, *(till.build("1.0.1", f"large{number}", mebibytes=20) for number in range(3))):
+        assert app("deploy", *jars) == 0
+    assert sum(file.stat().st_size for file in running.log.parent.glob("jars/**/*")) < (20 + 32) * 2**20
+    assert app("deploy", *till.build("1.0.1", "other")) == 0
+    assert read_build(running) == "other other"
+    assert app("deploy", *first) == 0
+    assert read_build(running) == "first first"
 
 
 def test_a_version_that_cannot_start_never_serves(running, till, app, capsys):
@@ -113,7 +127,7 @@ def test_stop_first_returns_to_the_old_version(running, till, app, capsys):
     assert read_build(running) == "two two"
 
 
-@pytest.mark.parametrize("running", ["overlap,snapshots,settings"], indirect=True)
+@pytest.mark.parametrize("running", ["overlap,repository,settings"], indirect=True)
 def test_without_the_repairs_a_broken_version_stops_the_old_one_and_a_snapshot_is_rejected(
     running, till, app, capsys
 ):
@@ -125,7 +139,7 @@ def test_without_the_repairs_a_broken_version_stops_the_old_one_and_a_snapshot_i
     assert traffic.failures
 
 
-@pytest.mark.parametrize("running", ["switching,jar-files", "local-calls,jar-files"], indirect=True)
+@pytest.mark.parametrize("running", ["switching,repository,callees"], indirect=True)
 def test_without_the_repairs_a_slow_request_fails_and_files_pile_up(running, till, app):
     new = till.build("1.0.1", "two")
     with ThreadPoolExecutor() as pool:
@@ -134,3 +148,4 @@ def test_without_the_repairs_a_slow_request_fails_and_files_pile_up(running, til
         assert app("deploy", *new) == 0
         assert slow.result()[0] == 500
     assert count_files(running) > 2 * len(till.SLICES)
+    assert count_instances(running, "1.0.0") == 2

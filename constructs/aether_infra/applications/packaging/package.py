@@ -130,7 +130,8 @@ def _resolve_all(
     pending = list(blueprint.instances)
     for artifact in pending:
         may_exist = artifact in running or dialect.write_once
-        jars[artifact] = jar = resolver.resolve(artifact, given.get(artifact), may_exist=may_exist)
+        newest = given.get(artifact) or resolver.find_snapshot(artifact)
+        jars[artifact] = jar = resolver.resolve(artifact, newest, may_exist=may_exist)
         if jar:
             pending += [name for name in jar.dependencies if name not in pending]
     return jars

@@ -35,7 +35,9 @@ class Resolver:
         self.rules = UploadRules(api)
         self._settings = responses.read_settings(api)
         repositories = maven.list_repositories(self._settings)
-        self._searched = repositories[:1] if api.dialect.has(Bug.READS_ONE_REPOSITORY) else repositories
+        # With the cluster's repository first, the nodes must not depend on another one.
+        uses_first = repositories[0] == maven.BUILTIN or api.dialect.has(Bug.READS_ONE_REPOSITORY)
+        self._searched = repositories[:1] if uses_first else repositories
         self.remotes = list(filter(maven.is_remote, repositories))
         self.problems: list[Problem] = []
         self.uploads: dict[str, bytes] = {}
@@ -51,6 +53,16 @@ class Resolver:
         else:
             self.problems += bug_checks.check_unseen_slice(self._api.dialect, self._settings, artifact)
         return jar
+
+    def find_snapshot(self, artifact: str) -> Slice | None:
+        """The published build of a snapshot, which can be newer than the cluster's copy; None for other versions."""
+        for repository in self.remotes if maven.is_snapshot(artifact) else ():
+            try:
+                if jar := _download_slice(repository, artifact, None):
+                    return jar
+            except maven.UnavailableError as error:
+                report(f"warning: cannot look for a newer build of {artifact}: {error}")
+        return None
 
     def as_stored(self, jar: Slice | None) -> Slice | None:
         """Return a slice from `resolve` with the bytes that the cluster stores, which match its recorded checksum."""

@@ -81,13 +81,10 @@ class UploadRules:
     def check_size(self, jar: Slice) -> Iterator[Problem]:
         """Yield the problem with the size of a JAR."""
         size = f"has {len(jar.content) / MIB:.1f} MiB"
-        limit = self._api.dialect.max_jar_mib
-        if limit and len(jar.content) > limit * MIB:
-            yield Problem(jar.name, f"{size}, which is more than {limit} MiB", MAVEN_HINT)
-        if not self._is_limited or len(jar.content) <= LARGE_JAR_MIB * MIB:
-            return
         if _size_as_given(jar) > MAX_REPAIRED_JAR_MIB * MIB:
             yield Problem(jar.name, f"{size}, which is more than {MAX_REPAIRED_JAR_MIB} MiB", MAVEN_HINT)
+        elif not self._is_limited or len(jar.content) <= LARGE_JAR_MIB * MIB:
+            return
         elif not (self._jvms.have_repairs or self._is_recorded(jar.content)):
             nodes = ", ".join(self._jvms.without_repairs)
             message = (

@@ -8,6 +8,6 @@ public final class ReleasesRepairs {
     private ReleasesRepairs() {}
 
     public static List<Repair> list() {
-        return List.of(new Overlap(), new Switching(), new Snapshots(), new Autoscaler(), new NodeSettings(), new JarFiles());
+        return List.of(new Overlap(), new Switching(), new Autoscaler(), new NodeSettings(), new JarRepository(), new Callees());
     }
 }

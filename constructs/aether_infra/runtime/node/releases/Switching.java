@@ -78,7 +78,7 @@ final class Switching implements Repair {
                     ScopedValue.where(HAS_WAITED, true).run(() -> node.processStateTransition(instance, SliceState.UNLOAD));
                 }
                 if (Blueprints.read(node.ctx().kvStore()).findOwner(instance.artifact()).isEmpty()) {
-                    JarFiles.Hooks.delete(instance.artifact());
+                    JarStore.release(instance.artifact());
                 }
             });
             return false;

@@ -5,8 +5,8 @@ import module java.base;
 import protocol.Protocol;
 
 /**
- * A core node's service for the workers, on its health port. It gives them the record and the JARs, and stores their
- * reports. Every message has a {@link Seal}, so a worker sends no API key.
+ * A core node's service for the other nodes, on its health port. It gives the workers the record and the JARs, stores their
+ * reports, and carries the {@link JarExchange}. Every message has a {@link Seal}, so a worker sends no API key.
  */
 final class Feed {
     static final String PATH = "/feed";
@@ -15,6 +15,7 @@ final class Feed {
     private static final long CACHE_NANOS = 200_000_000;
 
     private final Aether aether;
+    private final JarExchange jars;
     private final Seal seal;
     private final Status status;
     private final Semaphore downloads = new Semaphore(DOWNLOADS);
@@ -23,10 +24,20 @@ final class Feed {
     private Map<String, String> keys = Map.of();
     private long readAt = System.nanoTime() - CACHE_NANOS;
 
-    Feed(Aether aether, Seal seal, Status status) {
+    Feed(Aether aether, JarExchange jars, Seal seal, Status status) {
         this.aether = aether;
+        this.jars = jars;
         this.seal = seal;
         this.status = status;
+    }
+
+    /** Sends a question to a core node's health port. It throws unless the whole response is genuine. */
+    static void ask(Http node, Seal seal, Map<String, String> question, int seconds, OutputStream answer) throws IOException {
+        var request = new ByteArrayOutputStream();
+        var salt = seal.write(Seal.REQUEST, new ByteArrayInputStream(Json.format(question).getBytes(StandardCharsets.UTF_8)), request);
+        try (var response = node.exchange(PATH, request.toByteArray(), seconds)) {
+            seal.read(salt, response, answer);
+        }
     }
 
     /** Status 403 means that the request is not genuine, and 503 that another core node should be asked. */
@@ -42,7 +53,12 @@ final class Feed {
             }
             var question = Json.parse(request.toString(StandardCharsets.UTF_8));
             var round = status.round.filter(Status.Round::isMember);
-            if (round.isEmpty()) {
+            if (!question.get("send").text().isEmpty()) {
+                sendFile(exchange, salt, jars.findOwn(question.get("send").text()));
+            } else if (!question.get("fetch").text().isEmpty()) {
+                var outcome = jars.obtain(question.get("fetch").text());
+                send(exchange, salt, new ByteArrayInputStream(outcome.name().getBytes(StandardCharsets.UTF_8)));
+            } else if (round.isEmpty()) {
                 exchange.sendResponseHeaders(503, -1);
             } else if (question.get("jar").text().isEmpty()) {
                 sendOffer(exchange, salt, round.get());
@@ -68,6 +84,12 @@ final class Feed {
             send(exchange, salt, jar);
         } finally {
             downloads.release();
+        }
+    }
+
+    private void sendFile(HttpExchange exchange, byte[] salt, Optional<Path> file) throws IOException {
+        try (var content = file.isPresent() ? Files.newInputStream(file.get()) : InputStream.nullInputStream()) {
+            send(exchange, salt, content);
         }
     }
 

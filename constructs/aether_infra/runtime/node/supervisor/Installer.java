@@ -10,19 +10,23 @@ final class Installer {
     private final Aether aether;
     private final Store.Transfer download;
     private final String nodeSettings;
+    private final JarFiles uploads;
     private final Path home;
+    private final Map<String, Store> stores = new HashMap<>();
 
-    Installer(Aether aether, Store.Transfer download, String nodeSettings, Path home) {
+    Installer(Aether aether, Store.Transfer download, String nodeSettings, JarFiles uploads, Path home) {
         this.aether = aether;
         this.download = download;
         this.nodeSettings = nodeSettings;
+        this.uploads = uploads;
         this.home = home;
     }
 
     /** Throws if the version cannot be deployed, or must not be. The JARs of the version that has served stay. */
     void install(Version version, Optional<Version> served) throws IOException {
         var directory = Files.createDirectories(home.resolve(Desired.nameOf(version.id())));
-        var store = new Store(new Volume(directory), directory.resolve("download.jar"));
+        var store = stores.computeIfAbsent(Desired.nameOf(version.id()),
+                _ -> new Store(new Volume(directory), directory.resolve("download.jar"), uploads));
         var rows = Stream.concat(Stream.of(version), served.stream()).flatMap(each -> each.rows().stream()).distinct().toList();
         store.save(new Desired(0, rows), download);
         boolean hasBlueprint = false;
@@ -83,6 +87,7 @@ final class Installer {
 
     /** Removes the files of all other applications. */
     void keepOnly(Set<String> names) throws IOException {
+        stores.keySet().retainAll(names);
         for (var name : Objects.requireNonNullElse(home.toFile().list(), new String[0])) {
             if (!names.contains(name)) {
                 Volume.deleteTree(home.resolve(name));

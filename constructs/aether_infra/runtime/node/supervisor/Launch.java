@@ -25,6 +25,10 @@ record Launch(Settings settings, Keys keys, Path tmp, Path agent) {
         }
     }
 
+    JarFiles jars() {
+        return new JarFiles(tmp.resolve("jars"), settings.isWorker() ? 0 : settings.healthPort());
+    }
+
     private static void writePrivate(Path file, String text) throws IOException {
         Files.deleteIfExists(file); // On Kubernetes, /tmp outlives the container.
         Files.createFile(file, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
@@ -93,6 +97,7 @@ record Launch(Settings settings, Keys keys, Path tmp, Path agent) {
                 "--enable-native-access=ALL-UNNAMED",
                 "-Dlog4j2.configurationFile=classpath:aether-infra-log4j2.xml",
                 settings.isWorker() ? "-Daether-infra.worker=true" : "-Daether.cluster.genesis_voters=" + String.join(",", genesis),
+                jars().formatOptions(),
                 "-Daether.storage.defaultRoot=" + data,
                 "-Daether.state.dir=" + data.resolve("state"),
                 settings.text(SAVED + "JAVA_TOOL_OPTIONS")).strip();

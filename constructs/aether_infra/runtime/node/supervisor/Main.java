@@ -41,14 +41,23 @@ public final class Main {
         if (settings.isWorker()) {
             startWorker(launch, aether, addresses, status);
         } else {
-            var feed = new Feed(aether, new Seal(keys), status);
+            var store = new Store(volume, launch.tmp().resolve("download.jar"), launch.jars());
+            var jars = new JarExchange(launch.jars(), store, new Seal(keys), () -> describeCluster(status, settings.healthPort()));
+            var feed = new Feed(aether, jars, new Seal(keys), status);
+            healthPort.createContext(JarExchange.PATH, jars::respond);
             healthPort.createContext(Feed.PATH, feed::respond);
             startPart("feed", feed::forget, status);
-            startPart("keeper", new Keeper(aether, new Store(volume, launch.tmp().resolve("download.jar")), status)::keep, status);
+            startPart("keeper", new Keeper(aether, store, status)::keep, status);
             startPart("write probe", new WriteProbe(aether, notes, status)::probe, status);
         }
         startPart("reporter", new Reporter(settings, aether, addresses, volume, notes, status)::report, status);
         watchUntilStopped(watcher);
+    }
+
+    private static JarExchange.Cluster describeCluster(Status status, int healthPort) {
+        var now = status.round.orElseThrow().snapshot();
+        var others = now.others().stream().filter(each -> each.report().isPresent());
+        return new JarExchange.Cluster(others.map(each -> new Http(each.address(), healthPort, Map.of())).toList(), now.own().voters().size());
     }
 
     private static void startWorker(Launch launch, Aether aether, Addresses addresses, Status status) throws IOException {
@@ -57,7 +66,8 @@ public final class Main {
             throw new StartFailure(settings.slotName() + " is a core node, but has the command of a worker");
         }
         var subscriber = new Subscriber(settings, new Seal(launch.keys()), addresses, status);
-        var installer = new Installer(aether, subscriber::download, launch.renderSettings(), Volume.deleteTree(launch.tmp().resolve("worker")));
+        var installer = new Installer(aether, subscriber::download, launch.renderSettings(), launch.jars(),
+                Volume.deleteTree(launch.tmp().resolve("worker")));
         startPart("subscriber", subscriber::poll, status);
         startPart("follower", new Follower(aether, installer, status)::follow, status);
         Runtime.getRuntime().addShutdownHook(new Thread(subscriber::announceStop));

@@ -5,9 +5,9 @@ import module java.base;
 /**
  * Encrypts and authenticates the messages between two supervisors, with keys that only the cluster's secret yields.
  *
- * <p>A message is a random salt, and then frames of AES-GCM, so that a JAR needs no room in the heap. Each message has a key
- * of its own, the number of a frame is its nonce, and an empty frame marks the end. The key of a response also depends on
- * the salt of its request, so that nobody can replay an older response.
+ * <p>A message is a random salt, and then frames of ChaCha20-Poly1305, so that a JAR needs no room in the heap. Each message
+ * has a key of its own, the number of a frame is its nonce, and an empty frame marks the end. The key of a response also
+ * depends on the salt of its request, so that nobody can replay an older response.
  */
 record Seal(Keys keys) {
     /** The context of a request. That of a response is the salt of its request. */
@@ -49,7 +49,7 @@ record Seal(Keys keys) {
 
     private SecretKey deriveKey(byte[] context, byte[] salt) {
         var hex = HexFormat.of();
-        return new SecretKeySpec(keys.derive("feed " + hex.formatHex(context) + " " + hex.formatHex(salt)), "AES");
+        return new SecretKeySpec(keys.derive("feed " + hex.formatHex(context) + " " + hex.formatHex(salt)), "ChaCha20");
     }
 
     private static final class Frames {
@@ -64,8 +64,8 @@ record Seal(Keys keys) {
 
         byte[] convert(byte[] frame) throws IOException {
             try {
-                var cipher = Cipher.getInstance("AES/GCM/NoPadding");
-                cipher.init(mode, key, new GCMParameterSpec(8 * TAG_BYTES, ByteBuffer.allocate(12).putLong(number++).array()));
+                var cipher = Cipher.getInstance("ChaCha20-Poly1305"); // Without the optimizing compiler, AES-GCM is five times slower.
+                cipher.init(mode, key, new IvParameterSpec(ByteBuffer.allocate(12).putLong(number++).array()));
                 return cipher.doFinal(frame);
             } catch (GeneralSecurityException | ProviderException _) {
                 throw new IOException("a message is damaged, or its sender has another AETHER_CLUSTER_SECRET");

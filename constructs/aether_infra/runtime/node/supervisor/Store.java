@@ -26,10 +26,14 @@ final class Store {
     private final Volume volume;
     /** JARs pass through this file, so that a slow network is not mistaken for a hung volume. */
     private final Path scratch;
+    private final JarFiles uploads;
+    /** The {@link #describe description} of each file whose checksum is known. Reading them all again would delay each release. */
+    private final Map<String, String> verified = new ConcurrentHashMap<>();
 
-    Store(Volume volume, Path scratch) {
+    Store(Volume volume, Path scratch, JarFiles uploads) {
         this.volume = volume;
         this.scratch = scratch;
+        this.uploads = uploads;
     }
 
     boolean isWritable() {
@@ -61,27 +65,48 @@ final class Store {
             removeFiles(file -> file.endsWith(PART));
         }
         var kept = record.rows().stream().map(Desired.Row::path).collect(Collectors.toSet());
+        verified.keySet().retainAll(kept);
         removeFiles(file -> file.endsWith(".jar") && !kept.contains(file));
     }
 
     private boolean has(Desired.Row row) throws IOException {
-        return volume.access(Timeouts.TRANSFER, root -> matches(root.resolve(DIRECTORY).resolve(row.path()), row));
+        return volume.access(Timeouts.TRANSFER, root -> {
+            var file = root.resolve(DIRECTORY).resolve(row.path());
+            return Files.exists(file) && (describe(file, row).equals(verified.get(row.path())) || matches(file, row));
+        });
+    }
+
+    private static String describe(Path file, Desired.Row row) throws IOException {
+        return row.sha1() + " " + Files.size(file) + " " + Files.getLastModifiedTime(file);
     }
 
     private static boolean matches(Path file, Desired.Row row) throws IOException {
-        if (!Files.exists(file) || row.sha1().equals(Desired.UNKNOWN)) {
-            return Files.exists(file);
+        if (row.sha1().equals(Desired.UNKNOWN)) {
+            return true;
         }
-        try (var content = new DigestInputStream(Files.newInputStream(file), MessageDigest.getInstance("SHA-1"))) {
+        try (var content = new DigestInputStream(Files.newInputStream(file), JarFiles.newDigest("SHA-1"))) {
             content.transferTo(OutputStream.nullOutputStream());
             return HexFormat.of().formatHex(content.getMessageDigest().digest()).equals(row.sha1());
-        } catch (NoSuchAlgorithmException error) {
-            throw new IllegalStateException(error);
         }
     }
 
-    /** Returns false for a missing JAR without a checksum. Another tool may have deployed it from a remote repository. */
+    /** Writes a JAR beside its final place, and returns whether it has found one. */
     private boolean fetch(Desired.Row row, Transfer download) throws IOException {
+        var uploaded = uploads.find(row.sha1());
+        if (uploaded.isEmpty() && !download(row, download)) {
+            return false;
+        }
+        return volume.access(Timeouts.TRANSFER, root -> {
+            var part = root.resolve(DIRECTORY).resolve(row.path() + PART);
+            Files.createDirectories(part.getParent());
+            Volume.sync(Files.copy(uploaded.orElse(scratch), part, StandardCopyOption.REPLACE_EXISTING));
+            verified.put(row.path(), describe(part, row));
+            return true;
+        });
+    }
+
+    /** Returns false for a missing JAR without a checksum. Another tool may have deployed it from a remote repository. */
+    private boolean download(Desired.Row row, Transfer download) throws IOException {
         try {
             download.run(row.path(), scratch);
         } catch (IOException error) {
@@ -93,12 +118,7 @@ final class Store {
         if (!matches(scratch, row)) {
             throw new MissingJarException("the cluster has another build of " + row.stored());
         }
-        return volume.access(Timeouts.TRANSFER, root -> {
-            var part = root.resolve(DIRECTORY).resolve(row.path() + PART);
-            Files.createDirectories(part.getParent());
-            Volume.sync(Files.copy(scratch, part, StandardCopyOption.REPLACE_EXISTING));
-            return true;
-        });
+        return true;
     }
 
     private static Path commit(Path root, Desired record, Set<String> added) throws IOException {
@@ -141,6 +161,14 @@ final class Store {
         } finally {
             Files.deleteIfExists(scratch);
         }
+    }
+
+    /** Copies the file at a path of the Maven repository, if there is one. */
+    void copy(String path, OutputStream output) throws IOException {
+        volume.access(Timeouts.RETRY, root -> {
+            var file = root.resolve(DIRECTORY).resolve(path);
+            return Files.exists(file) ? Files.copy(file, output) : 0;
+        });
     }
 
     /** Moves the files to `/data/rejected-applications`, where `app restore` can read them. */

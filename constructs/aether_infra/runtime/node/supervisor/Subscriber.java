@@ -92,11 +92,7 @@ final class Subscriber {
         if (host.isEmpty()) {
             throw new IOException("a core node has no address");
         }
-        var request = new ByteArrayOutputStream();
-        var salt = seal.write(Seal.REQUEST, new ByteArrayInputStream(Json.format(question).getBytes(StandardCharsets.UTF_8)), request);
-        try (var response = new Http(host, settings.healthPort(), Map.of()).exchange(Feed.PATH, request.toByteArray(), seconds)) {
-            seal.read(salt, response, answer);
-        }
+        Feed.ask(new Http(host, settings.healthPort(), Map.of()), seal, question, seconds, answer);
     }
 
     /** A VM has several addresses. The right one is that of the route to a core node, and this sends no packet. */

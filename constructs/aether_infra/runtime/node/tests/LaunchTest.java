@@ -6,7 +6,8 @@ import module java.base;
 
 final class LaunchTest {
     private static Settings settings(String... namesAndValues) {
-        var variables = new HashMap<>(Map.of("AETHER_CLUSTER_NAME", "shop", "NODE_ID", "node-1", "CLUSTER_PEERS", "node-1:host-1:8090",
+        var variables = new HashMap<>(Map.of("AETHER_CLUSTER_NAME", "shop", "HEALTH_PORT", "8071",
+                "NODE_ID", "node-1", "CLUSTER_PEERS", "node-1:host-1:8090",
                 "AETHER_CLUSTER_SECRET", "secret", "AETHER_API_KEYS", "top:operator:service:ADMIN", "INTERVAL_SECONDS", "10", "START_SECONDS", "180"));
         for (int index = 0; index < namesAndValues.length; index += 2) {
             variables.put(namesAndValues[index], namesAndValues[index + 1]);

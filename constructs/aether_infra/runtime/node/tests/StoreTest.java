@@ -10,7 +10,7 @@ final class StoreTest {
     private static final Store.Transfer HAS_ABC = (_, file) -> Files.writeString(file, "abc");
 
     private static Store open(Path directory) throws IOException {
-        return new Store(new Volume(Files.createDirectories(directory.resolve("data"))), directory.resolve("download"));
+        return new Store(new Volume(Files.createDirectories(directory.resolve("data"))), directory.resolve("download"), new JarFiles(directory, 0));
     }
 
     private static Desired version(int number) throws IOException {
@@ -29,6 +29,16 @@ final class StoreTest {
         store.save(version(2), HAS_ABC);
         equal(version(2), open(directory).read());
         equal(List.of("desired", "g/a/2/a-2.jar"), listFiles(directory));
+    }
+
+    static void testAnUploadedJarNeedsNoDownloadAndADamagedOneIsReplaced(Path directory) throws IOException {
+        var store = open(directory);
+        var jar = directory.resolve("data/applications/g/a/1/a-1.jar");
+        Files.writeString(directory.resolve(ABC), "abc");
+        store.save(version(1), null);
+        Files.setLastModifiedTime(Files.writeString(jar, "cba"), FileTime.fromMillis(0));
+        store.save(version(1), null);
+        equal("abc", Files.readString(jar));
     }
 
     static void testAMissingOrWrongJarKeepsThePreviousGenerationWhole(Path directory) throws IOException {
