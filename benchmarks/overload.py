@@ -14,6 +14,9 @@ from rig.cluster import Setup
 from rig.launch import Call, create_parser, launch, print_header, print_row
 from rig.overload_loads import FLOODS, HEALTHY, INLINE, NEED_CAPACITY, POOL, POOL_CAPACITY, PROMISE
 
+# isort: split
+from released_stack import RELEASE
+
 OURS, CONTROL = "ours", "control"
 PARTS = ("cold", "loads", "trivial", "changes", "control-floods")
 WARM_UP_SECONDS = 120
@@ -125,7 +128,7 @@ def main() -> None:
     print_host_speed()
     # The stack of a release always has workers, but none is started.
     setups = {
-        name: Setup("ours", options.vcpus, has_workers=True, is_released=name == CONTROL)
+        name: Setup("ours", options.vcpus, has_workers=True, released=RELEASE if name == CONTROL else "")
         for name in (OURS, CONTROL)
     }
     with ExitStack() as stack:

@@ -4,8 +4,7 @@ import argparse
 import time
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
-from itertools import count
+from itertools import count, repeat
 from pathlib import Path
 from statistics import median
 from typing import Any
@@ -19,16 +18,16 @@ from rig.releases_cluster import KILLS, SETTINGS, Change
 from rig.shop import build_release, version_of
 
 # isort: split
-from released_stack import RELEASE
+from previous_release import PREVIOUS
 
 ROUND = ("update", "update", "rollback", "update", "broken update", "update")
 WARM_UP_CHANGES = len(ROUND)
 """The first releases also have one-time costs of about 20 MB, such as the classes that Aether loads."""
 MAX_FAILURES = 1 / 10_000
-MAX_TIME_RATIO = 0.75
+MAX_TIME_RATIO = 0.5
 MARGIN_SECONDS = 2
 """In a comparison, a cluster gets traffic for this long before and after each of its updates."""
-ERRORS = ("repeated requests", "lost events", "repeated events", "requests with two versions")
+ERRORS = ("repeated requests", "lost writes", "lost events", "repeated events", "requests with two versions")
 COLUMNS = (
     "change",
     "seconds",
@@ -49,24 +48,19 @@ def parse_options() -> argparse.Namespace:
     add("--changes", type=int, default=24, help=f"in turn: {', '.join(ROUND)} (default: %(default)s)")
     add("--rate", type=float, default=30, help="requests per second (default: %(default)s)")
     add("--after-seconds", type=int, default=0, help="traffic after the changes (default: %(default)s)")
-    add("--control", action="store_true", help="run without the repairs, and so without repacking")
-    add(
-        "--released",
-        action="store_true",
-        help=f"run the nodes and the CLI of {RELEASE}, from the Git history",
-    )
     add("--kills", action="store_true", help="after the changes, kill the CLI and the leader during updates")
-    add("--pairs", type=int, default=0, help=f"first alternate so many updates with those of {RELEASE}")
+    add("--pairs", type=int, default=0, help=f"first alternate so many updates with those of {PREVIOUS}")
+    add("--previous-jar", type=Path, help="the aether-node.jar of 1.0.0-alpha, for --pairs")
     add("--build-only", action="store_true", help="only fill the cache of builds, below --logs")
     options = parser.parse_args()
     if options.changes < 2:
         parser.error("--changes must be at least 2")
-    if options.pairs < 0 or (options.pairs and options.released):
-        parser.error("--pairs must not be negative, and excludes --released")
+    if options.pairs < 0 or (options.pairs and not options.previous_jar):
+        parser.error("--pairs must not be negative, and needs --previous-jar")
     return options
 
 
-def plan_changes(kinds: Sequence[str], cache: Path) -> list[Change]:
+def plan_changes(kinds: Sequence[str], cache: Path, sdk: str = "1.0.0-rc4") -> list[Change]:
     """Build all releases, so that Maven does not disturb the measurement."""
     numbers = count()
     current = previous = ""
@@ -77,11 +71,16 @@ def plan_changes(kinds: Sequence[str], cache: Path) -> list[Change]:
             changes.append(Change(kind, ["rollback", "shop"], current))
             continue
         number = next(numbers)
-        jars = build_release(number, cache, is_broken=kind == "broken update")
+        jars = build_release(number, sdk, cache, is_broken=kind == "broken update")
         if kind != "broken update":
             current, previous = version_of(number), current
         changes.append(Change(kind, ["deploy", *map(str, jars)], current))
     return changes
+
+
+def plan_previous(options: argparse.Namespace) -> list[Change]:
+    """The first version and the updates of the pairs, for the Aether of the previous version."""
+    return plan_changes(["update"] * (options.pairs + 1), options.logs.resolve() / "shop", "1.0.0-alpha")
 
 
 def run_changes(call: Call, changes: Sequence[Change]) -> int:
@@ -152,15 +151,12 @@ def describe_failures(totals: Mapping[str, Any]) -> str:
     return f"{totals['failed']} of {totals['requests']:,}"
 
 
-def create_setup(options: argparse.Namespace, *, is_released: bool) -> Setup:
+def create_setup(options: argparse.Namespace, released: str = "") -> Setup:
     """The nodes of a cluster."""
-    cluster = {
-        "settings": SETTINGS,
-        "core_nodes": options.core_nodes,
-        "garbage_collector": "g1",
-        "repairs": not options.control,
-    }
-    return Setup("ours", options.vcpus, has_workers=True, cluster=cluster, is_released=is_released)
+    cluster = {"settings": SETTINGS, "core_nodes": options.core_nodes, "garbage_collector": "g1"}
+    return Setup(
+        "ours", options.vcpus, has_workers=True, cluster=cluster, released=released, is_rc4=not released
+    )
 
 
 def finish(call: Call) -> bool:
@@ -168,7 +164,6 @@ def finish(call: Call) -> bool:
     totals = call("finish")
     print(f"Failed requests: {describe_failures(totals)}. Restarts: {totals['restarts']}")
     print(f"In the database: {', '.join(f'{totals[name]} {name}' for name in ERRORS)}")
-    print(f"Different writes with one id, as logged by the core nodes: {totals['collisions']}")
     print(f"Database connections: {totals['connections']}")
     return not any(totals[name] for name in ERRORS)
 
@@ -178,23 +173,27 @@ def begin(call: Call, options: argparse.Namespace, first: Change) -> None:
     call("begin", first=asdict(first), workers=options.workers, rate=options.rate)
 
 
-def compare(ours: Call, options: argparse.Namespace, first: Change, updates: Sequence[Change]) -> float:
-    """Run each update on a cluster of the release, and then on ours. Return the ratio of the median times."""
-    with launch("releases_cluster", options, create_setup(options, is_released=True)) as released:
-        calls = {RELEASE: released, "this checkout": ours}
+def compare(ours: Call, options: argparse.Namespace, changes: Sequence[Change]) -> float:
+    """Run each update on a cluster of the previous version, and then on ours. Return the ratio of the median times."""
+    builds = [plan_previous(options), changes]
+    with launch(
+        "releases_cluster", options, create_setup(options, PREVIOUS), options.previous_jar
+    ) as released:
+        calls = {PREVIOUS: released, "this checkout": ours}
+        firsts, *updates = zip(*builds, strict=True)
         with ThreadPoolExecutor() as pool:
-            [*pool.map(partial(begin, options=options, first=first), calls.values())]
+            [*pool.map(begin, calls.values(), repeat(options), firsts)]
         for call in calls.values():
             call("stop_traffic")
         runs: dict[str, list[dict[str, float]]] = {name: [] for name in calls}
         print_header("update", *(f"{name}, seconds" for name in runs))
-        for number, update in enumerate(updates, 1):
-            for name, call in calls.items():
+        for number, pair in enumerate(updates, 1):
+            for (name, call), update in zip(calls.items(), pair, strict=True):
                 runs[name].append(time_update(call, update, options.rate))
             print_row(number, *(f"{sum(run[-1].values()):.1f}" for run in runs.values()))
         print_medians(runs)
         before, now = map(median_seconds, runs.values())
-        print(f"An update takes {now / before:.2f} of the time of {RELEASE}, which has these totals:")
+        print(f"An update takes {now / before:.2f} of the time of {PREVIOUS}, which has these totals:")
         finish(released)
     print()
     ours("start_traffic", rate=options.rate)
@@ -203,10 +202,10 @@ def compare(ours: Call, options: argparse.Namespace, first: Change, updates: Seq
 
 def measure(options: argparse.Namespace, first: Change, changes: Sequence[Change]) -> bool:
     """Run the pairs, the other changes and the kills. Return whether they meet the aim."""
-    with launch("releases_cluster", options, create_setup(options, is_released=options.released)) as call:
+    with launch("releases_cluster", options, create_setup(options)) as call:
         is_fast = True
         if options.pairs:
-            is_fast = compare(call, options, first, changes[: options.pairs]) <= MAX_TIME_RATIO
+            is_fast = compare(call, options, [first, *changes[: options.pairs]]) <= MAX_TIME_RATIO
         else:
             begin(call, options, first)
         surprises = run_changes(call, [each for each in changes[options.pairs :] if each.kind not in KILLS])
@@ -237,6 +236,8 @@ def main() -> None:
     kinds = ["update"] * options.pairs + [ROUND[number % len(ROUND)] for number in range(options.changes)]
     kinds += KILLS if options.kills else []
     first, *changes = plan_changes(["update", *kinds], options.logs.resolve() / "shop")
+    if options.pairs:
+        plan_previous(options)
     if options.build_only:
         return
     print_host_speed()

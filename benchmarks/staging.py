@@ -18,10 +18,9 @@ def create_setup(vcpus: float) -> Setup:
         "settings": SETTINGS,
         "heap_mib": example.heap_mib,
         "garbage_collector": example.garbage_collector,
-        "repairs": True,
     }
     java_options = f"-Xms{example.heap_mib}m -XX:+AlwaysPreTouch"
-    return Setup("ours", vcpus, java_options, cluster=cluster)
+    return Setup("ours", vcpus, java_options, cluster=cluster, is_rc4=True)
 
 
 def main() -> None:

@@ -47,8 +47,9 @@ class Setup:
     has_workers: bool = False
     cluster: dict[str, Any] = field(factory=dict)
     """Further fields of `AetherCluster`."""
-    is_released: bool = False
-    """Whether the nodes and the CLI are those of the release in `released_stack.py`."""
+    released: str = ""
+    """The version of this project whose nodes and CLI run; empty for this checkout."""
+    is_rc4: bool = False
 
     @property
     def title(self) -> str:

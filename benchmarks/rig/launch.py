@@ -17,9 +17,12 @@ from released_stack import write_released_stack
 
 from aether_infra import HealthCheck
 from aether_infra.aws import FargateCluster
+from aether_infra.cluster.aether_versions import RC4_RELEASE
 from rig import ROOT
 from rig.cluster import Setup
 from rig.cpu import CpuGroup, temporary_groups
+
+RC4_IMAGE = "ghcr.io/pragmaticalabs/aether-node:1.0.0-rc4"
 
 type Call = Callable[..., Any]
 """Calls the cluster's method of a name, with keyword arguments."""
@@ -32,7 +35,7 @@ class ClusterError(Exception):
 def create_parser(description: str | None, vcpus: float) -> argparse.ArgumentParser:
     """The arguments that all of these benchmarks have."""
     parser = argparse.ArgumentParser(description=description)
-    parser.add_argument("jar", type=Path, help="the aether-node.jar of the default release")
+    parser.add_argument("jar", type=Path, help="the aether-node.jar of the release that README.md names")
     parser.add_argument(
         "--vcpus", type=float, default=vcpus, help="CPU quota of each container (default: %(default)s)"
     )
@@ -52,7 +55,7 @@ def create_parser(description: str | None, vcpus: float) -> argparse.ArgumentPar
 
 
 @contextmanager
-def launch(module: str, options: argparse.Namespace, setup: Setup) -> Iterator[Call]:
+def launch(module: str, options: argparse.Namespace, setup: Setup, jar: Path | None = None) -> Iterator[Call]:
     """Run the cluster class of a module in this package. The first call waits until its application serves."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     options.logs.mkdir(parents=True, exist_ok=True)
@@ -66,8 +69,10 @@ def launch(module: str, options: argparse.Namespace, setup: Setup) -> Iterator[C
         settings |= {"worker_mode": "standalone", "max_nodes": 10}
     stack = logs / "stack.json"
     settings |= setup.cluster
-    if setup.is_released:
-        write_released_stack(stack, health=health, **settings)
+    if setup.is_rc4:
+        settings |= {"image": RC4_IMAGE, "release": RC4_RELEASE}
+    if setup.released:
+        write_released_stack(stack, release=setup.released, health=health, **settings)
     else:
         write_stack(FargateCluster, stack, health=HealthCheck(**health), **settings)
     (logs / "setup.json").write_text(json.dumps(asdict(setup)), "utf-8")
@@ -83,7 +88,7 @@ def launch(module: str, options: argparse.Namespace, setup: Setup) -> Iterator[C
         command = [*CpuGroup(prefix).wrapper, "setpriv", "--pdeathsig=KILL"]
         command += ["env", f"PYTHONPATH={ROOT}/benchmarks:{ROOT}/constructs", sys.executable]
         command += ["-m", f"rig.{module}", stack, f"serve={prefix}"]
-        command += ["--jar", options.jar.resolve(), "--logs", logs]
+        command += ["--jar", (jar or options.jar).resolve(), "--logs", logs]
         pipe = subprocess.PIPE
         with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=errors, text=True) as process:
             try:

@@ -80,7 +80,7 @@ class OverloadCluster(BenchmarkCluster):
         self._deploy_files(ping, logs / "ping.toml")
 
     def _deploy_files(self, *files: Path) -> None:
-        checkout = self.options.logs if self.setup.is_released else ROOT
+        checkout = self.options.logs if self.setup.released else ROOT
         program = ["env", f"PYTHONPATH={checkout}/constructs", sys.executable, "-m", "aether_infra.cli"]
         try_cli(self.nodes[0], "app", "deploy", *files, program=program).check_returncode()
 

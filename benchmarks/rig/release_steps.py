@@ -17,8 +17,7 @@ FIRST_STEP = "start the CLI, and check the JARs"
 STEPS = {
     "upload the JARs": "Uploading ",
     "run the migrations": "Running the migrations",
-    "start and stop the copy (0.14.0)": r"A temporary copy |Stopping \S+:copy-",
-    "start the new version": "Starting (?!copy-)",
+    "start the new version": "Starting ",
     "save the record": "Saving generation ",
     "stop the old version": "Stopping ",
     "wait for the workers": r"Waiting for \d+ worker",

@@ -16,11 +16,12 @@ from typing import Any
 
 from attrs import frozen
 from faults import find_root
-from local_cluster import API, WORK, Node, log, main
-from production_cluster import COLLISION
+from local_cluster import WORK, Node, log, main
 from providers import ADDRESSES, Database
 from real_cluster import try_cli
+from rejoining_cluster import API, read_status
 
+from aether_infra.runtime.bundle import pack_bundle
 from rig import ROOT
 from rig.balancer import Balancer
 from rig.cluster import BenchmarkCluster
@@ -35,13 +36,13 @@ SETTINGS = {
         "password": "shop",
         "pool_config": {"max_connections": 4},
     },
-    "messaging": {"orders": {"topic_name": "orders"}},
+    "orders": {"topic_name": "orders"},
 }
-LAST_STAGE = r"Starting (?!copy-)\S*shop-orders"
+PRINT_BUNDLE = "import sys, aether_infra.bundle.archive as each; sys.stdout.buffer.write(each.pack_bundle())"
 KILLS = {
-    "CLI killed during the start": LAST_STAGE,
+    "CLI killed during the start": "Starting ",
     "CLI killed while it saves": "Saving generation ",
-    "leader killed during the start": LAST_STAGE,
+    "leader killed during the start": "Starting ",
     "leader killed while the CLI saves": "Saving generation ",
 }
 """The interrupted updates, each with the line of the CLI after which the process is killed."""
@@ -63,8 +64,22 @@ class Change:
 class ReleasesCluster(BenchmarkCluster):
     """Each request has a number of its own, so the database shows what has become of it and of its event."""
 
+    def start(self) -> None:
+        """Form the cluster, with the bundle of its own version."""
+        if self.setup.released:
+            self.options.store.bundle = subprocess.check_output(
+                [*self._python, "-c", PRINT_BUNDLE], timeout=300
+            )
+        else:
+            self.options.store.bundle = pack_bundle()
+        super().start()
+
+    def wait_until_healthy(self, event: str, *_: object) -> None:
+        """Only the health port is the same in both releases of Aether."""
+        self.wait_for(event, lambda: all(node.address and node.serves("") for node in self.nodes))
+
     def deploy(self) -> None:
-        """Start the database instead. It allows plain connections, because the driver of the control has no TLS."""
+        """Start the database instead."""
         self.database = Database(WORK / "hosts")
         rules = self.database.directory / "primary/pg_hba.conf"
         rules.write_text(rules.read_text("utf-8").replace("hostssl", "host"), "utf-8")
@@ -113,10 +128,13 @@ class ReleasesCluster(BenchmarkCluster):
             time.sleep(2)
 
     @property
+    def _python(self) -> list[str]:
+        checkout = self.options.logs if self.setup.released else ROOT
+        return ["env", f"PYTHONPATH={checkout}/constructs", sys.executable]
+
+    @property
     def _program(self) -> list[str]:
-        module = "aether_infra.cli" if self.setup.cluster["repairs"] else "rig.unlimited_cli"
-        checkout = self.options.logs if self.setup.is_released else ROOT
-        return ["env", f"PYTHONPATH={ROOT}/benchmarks:{checkout}/constructs", sys.executable, "-m", module]
+        return [*self._python, "-m", "aether_infra.cli"]
 
     def change(self, kind: str, arguments: list[str], version: str) -> tuple[dict[str, float], str]:
         """Run a `Change`. Return the seconds of each step, and what was unexpected."""
@@ -149,8 +167,9 @@ class ReleasesCluster(BenchmarkCluster):
         if kind.startswith("CLI"):
             cli.kill()
         else:
-            leader = self.nodes[0].leader()
-            os.kill(next(node for node in self.nodes if node.id == leader).java(), signal.SIGKILL)
+            os.kill(
+                next(node for node in self.nodes if read_status(node).get("isLeader")).java(), signal.SIGKILL
+            )
 
     def settle(self) -> str:
         """Wait until all nodes have exactly one version and `status` is healthy. Return that version."""
@@ -171,8 +190,9 @@ class ReleasesCluster(BenchmarkCluster):
         return self._read_version(self.nodes[0])
 
     def _list_slices(self, node: Node) -> set[str]:
-        """Those that the node has loaded."""
-        return {*(node.get(f"{API}/node/slices")[1] or {}).get("slices", ())}
+        """Those that have an instance in the node's cluster."""
+        slices = (node.get(f"{API}/slices")[1] or {}).get("slices", ())
+        return {each["artifact"] for each in slices if each["instances"]}
 
     def _read_version(self, node: Node) -> str | None:
         _, content = node.get(next(self.paths), port=node.application_port)
@@ -205,9 +225,7 @@ class ReleasesCluster(BenchmarkCluster):
         """Stop the traffic, and return the totals with those of the database."""
         self.stop_traffic()
         connections = self.database.query("SELECT count(*) FROM pg_stat_activity WHERE usename = 'shop'")
-        collisions = sum(node.log.read_text("utf-8", "replace").count(COLLISION) for node in self.nodes)
-        totals = {"connections": int(connections), "collisions": collisions}
-        return self.count_so_far() | totals | self._check_rows()
+        return self.count_so_far() | {"connections": int(connections)} | self._check_rows()
 
     def _check_rows(self) -> dict[str, int]:
         confirmed = {str(number) for number, each in enumerate(self.requests) if not each.has_failed}
@@ -219,6 +237,7 @@ class ReleasesCluster(BenchmarkCluster):
         )
         return {
             "repeated requests": len(orders) - len({*orders}),
+            "lost writes": len(confirmed - {*orders}),
             "lost events": len(confirmed - {*events}),
             "repeated events": len(events) - len({*events}),
             "requests with two versions": len(self.database.query(mixed, "shop").split()),

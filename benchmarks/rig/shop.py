@@ -24,10 +24,12 @@ def version_of(number: int) -> str:
     return f"1.0.{7000 + number}"
 
 
-def build_release(number: int, cache: Path, *, is_broken: bool) -> list[Path]:
+def build_release(number: int, sdk: str, cache: Path, *, is_broken: bool) -> list[Path]:
     """The JARs of a release, which has changed code and one more migration. A broken one throws when it starts."""
     sources = {
-        str(path.relative_to(PROJECT)): path.read_bytes().replace(b"@VERSION@", version_of(0).encode())
+        str(path.relative_to(PROJECT)): path.read_bytes()
+        .replace(b"@VERSION@", version_of(0).encode())
+        .replace(b"@SDK@", sdk.encode())
         for path in sorted(filter(Path.is_file, PROJECT.rglob("*")))
     }
     build = cache / hashlib.sha256(repr(sources).encode()).hexdigest()[:12]

@@ -9,7 +9,7 @@
     <version>@VERSION@</version>
 
     <properties>
-        <aether.version>1.0.0-alpha</aether.version>
+        <aether.version>@SDK@</aether.version>
         <aws.version>2.59.7</aws.version>
         <maven.compiler.release>25</maven.compiler.release>
         <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
@@ -107,6 +107,9 @@
                 <groupId>org.pragmatica-lite</groupId>
                 <artifactId>jbct-maven-plugin</artifactId>
                 <version>${aether.version}</version>
+                <configuration>
+                    <schemaDirectory>${project.basedir}/schema</schemaDirectory>
+                </configuration>
                 <executions>
                     <execution>
                         <goals>

@@ -29,10 +29,10 @@ MARKS = [
 ]
 
 
-def write_stack(construct: type[Any], path: Path, **settings: Any) -> Path:
+def write_stack(construct: type[Any], path: Path, image: str = DEFAULT_IMAGE, **settings: Any) -> Path:
     """Write the Terraform JSON of a stack with one cluster."""
     stack = TerraformStack(App(), "test")
-    construct(stack, "cluster", image=DEFAULT_IMAGE, cluster=AetherCluster(name="test", **settings))
+    construct(stack, "cluster", image=image, cluster=AetherCluster(name="test", **settings))
     path.write_text(Testing.synth(stack), encoding="utf-8")
     return path
 

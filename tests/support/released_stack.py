@@ -35,15 +35,18 @@ path.write_text(json.dumps({"nodes": nodes, "resource": groups}))
 """It runs with the code of that release, which alone can read the JSON of its stacks."""
 
 
-def write_released_stack(path: Path, arguments: dict[str, Any] | None = None, **settings: Any) -> Path:
+def write_released_stack(
+    path: Path, arguments: dict[str, Any] | None = None, *, release: str = RELEASE, **settings: Any
+) -> Path:
     """Write a file that `stacks.py` reads like a stack. The release's package is then in `constructs/` beside it.
 
     Args:
         path: the file.
         arguments: those of `FargateCluster`.
+        release: the version of this project.
         settings: those of `AetherCluster`, with a dictionary for `health`.
     """
-    extract_release(RELEASE, path.parent, *SOURCES)
+    extract_release(release, path.parent, *SOURCES)
     environment = os.environ | {"PYTHONPATH": os.pathsep.join(str(path.parent / each) for each in SOURCES)}
     command = [sys.executable, "-c", PROGRAM, path, json.dumps([arguments or {}, settings])]
     subprocess.run(command, cwd=path.parent, env=environment, check=True, timeout=600)

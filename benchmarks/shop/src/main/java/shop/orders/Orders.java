@@ -10,7 +10,7 @@ import shop.store.Store;
 
 /// Writes an order as JSON, passes it to the other slice, and publishes an event.
 @Slice public interface Orders {
-    @ResourceQualifier(type = Publisher.class, config = "messaging.orders") @interface Events {}
+    @ResourceQualifier(type = Publisher.class, config = "orders") @interface Events {}
 
     record Order(String number) {}
 

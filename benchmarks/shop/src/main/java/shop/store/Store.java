@@ -14,7 +14,7 @@ import software.amazon.awssdk.services.s3.S3Client;
 
 /// Inserts a row for each call, and for each event, with the versions of both slices. The S3 client only computes a URL, and sends no request.
 @Slice public interface Store {
-    @ResourceQualifier(type = Subscriber.class, config = "messaging.orders") @interface Events {}
+    @ResourceQualifier(type = Subscriber.class, config = "orders") @interface Events {}
 
     record Row(String number, String document, String version) {}
 
