@@ -6,6 +6,7 @@ must have built all `VERSIONS`.
 
 import itertools
 import os
+import shutil
 import signal
 import statistics
 import subprocess
@@ -18,7 +19,7 @@ from pathlib import Path
 import local_cluster
 from feature_builds import Till
 from featured_cluster import FeaturedCluster, call, is_serving
-from local_cluster import OPERATOR_KEY, Node, log
+from local_cluster import OPERATOR_KEY, WORK, Node, log
 from rejoining_cluster import API, read_id
 from till_traffic import TillTraffic
 
@@ -33,6 +34,14 @@ class ReleasingCluster(FeaturedCluster):
     spared: Sequence[Node] = ()
     """The nodes that get no requests, because they are about to be killed."""
 
+    def worker(self) -> None:
+        """Add a worker. It must precede `sell`."""
+        self.create_worker().start()
+        self.wait_for("the worker serves", lambda: all(map(is_serving, self.workers)))
+
+    def list_serving(self) -> list[Node]:
+        return [*self.list_voting(), *self.workers]
+
     def sell(self, directory: str) -> None:
         """Deploy the first version, and start the traffic."""
         self.till = Till(Path(directory))
@@ -40,7 +49,7 @@ class ReleasingCluster(FeaturedCluster):
         turns = itertools.count()
 
         def send(path: str) -> tuple[int, dict[str, str]]:
-            nodes = [node for node in self.list_voting() if node not in self.spared]
+            nodes = [node for node in self.list_serving() if node not in self.spared]
             return call(nodes[next(turns) % len(nodes)], path)
 
         self.selling = ExitStack()
@@ -52,11 +61,11 @@ class ReleasingCluster(FeaturedCluster):
         log(
             f"{len(self.traffic.failures)} of {len(self.traffic.confirmed) + len(self.traffic.failures)} sales failed"
         )
-        self.traffic.check("".join(node.log.read_text("utf-8", "replace") for node in self.nodes))
+        self.traffic.check("".join(node.log.read_text("utf-8", "replace") for node in self.list_serving()))
 
     def read_builds(self) -> set[str]:
         return {
-            call(node, "/sell/0/probe")[1].get("builds", "").partition(" ")[0] for node in self.list_voting()
+            call(node, "/sell/0/probe")[1].get("builds", "").partition(" ")[0] for node in self.list_serving()
         }
 
     def runs_one_version(self) -> bool:
@@ -80,7 +89,7 @@ class ReleasingCluster(FeaturedCluster):
     def measure_heaps(self) -> list[int]:
         """The MiB that each node's heap has after a full collection."""
         jcmd = Path(self.nodes[0].options.java).resolve().with_name("jcmd")
-        commands = ([jcmd, str(node.java()), "GC.class_histogram"] for node in self.list_voting())
+        commands = ([jcmd, str(node.java()), "GC.class_histogram"] for node in self.list_serving())
         return [int(subprocess.check_output(each, timeout=120).split()[-1]) >> 20 for each in commands]
 
     def releases(self, count: str) -> None:
@@ -152,8 +161,42 @@ class ReleasingCluster(FeaturedCluster):
         assert release.returncode == 0, output
         self.settle({name})
 
+    def roll_back_on_new_nodes(self) -> None:
+        """After a rolling update, only the volumes have the previous version. One of them is empty."""
+        previous = self.read_builds()
+        self.cli("app", "deploy", *self.till.build(VERSIONS[0], next(NAMES)))
+        self.roll()
+        self.empty()
+        self.cli("app", "rollback", "till")
+        self.settle(previous)
+
+    def restore(self) -> None:
+        """A backup must bring both versions to a cluster that has lost everything."""
+        previous, name, file = self.read_builds(), next(NAMES), self.options.logs / "backup.tar.gz"
+        self.cli("app", "deploy", *self.till.build(VERSIONS[2], name))
+        self.cli("app", "backup", file)
+        with self.stopped(*self.nodes):
+            for node in self.nodes:
+                shutil.rmtree(WORK / f"data-{node.id}")
+        self.recover("all volumes emptied")
+        self.cli("app", "restore", file, "--yes")
+        self.settle({name})
+        self.restart()
+        self.cli("app", "rollback", "till")
+        self.settle(previous)
+
+    def wait_until_healthy(self, event: str, *_: object) -> None:
+        self.wait_for(f"{event}: healthy", self.is_healthy)
+
     def kill_cli(self, line: str) -> None:
         self.interrupt(line, lambda release: release.kill())
+
+    def miss_follower(self) -> None:
+        """Without the repair `local-calls`, a killed node must fail requests on the others."""
+        self.spared = [follower := self.find_follower()]
+        time.sleep(1)
+        os.kill(follower.java(), signal.SIGKILL)
+        self.wait_for("a request has failed", lambda: self.traffic.failures)
 
     def kill_releasing_leader(self) -> None:
         self.spared = [leader := self.find_leader()]

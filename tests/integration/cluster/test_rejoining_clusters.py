@@ -94,7 +94,7 @@ def test_a_worker_follows_releases_outlives_the_core_nodes_and_drains(subtests, 
     second = build_application(tmp_path / "build", "ping", "1.0.1")[0].parent.rename(tmp_path / "ping-1.0.1")
     journal, till = (
         build_journal(tmp_path)[0].parent,
-        Till(tmp_path).build("1.0.0", "one", mebibytes=7)[0].parent,
+        Till(tmp_path).build("1.0.0", "one", mebibytes=31)[0].parent,
     )
     stack = write("workers", "--set=cloud.worker_mode=standalone", "--set=applications.accept_data_loss=true")
     steps = ["start", releases["ping"], f"refuse={journal}", "load", f"release={second}", "rollback=ping"]
@@ -116,6 +116,12 @@ def test_workers_add_capacity_and_come_and_go_without_a_failed_request(subtests,
     ]
     stack = write("workers", "--set=cloud.worker_mode=standalone")
     run_steps(subtests, "worker_cluster.py", stack, *steps, jar=NODE_JAR)
+
+
+def test_the_manager_changes_the_workers_and_keeps_the_quorum(subtests, releases, write):
+    steps = ["start", releases["ping"], "load", "operate", "autoscale", "keep_quorum"]
+    stack = write("managed", "--staging", "--set=cloud.worker_mode=standalone")
+    run_steps(subtests, "managed_cluster.py", stack, *steps, jar=NODE_JAR)
 
 
 def test_partitions_and_dns_outages_end_by_themselves(scenario):
@@ -166,15 +172,28 @@ def sell(tmp_path_factory):
     return f"sell={directory}"
 
 
-@pytest.mark.parametrize(("nodes", "count"), [(3, 30), (5, 10)])
-def test_releases_and_rollbacks_fail_no_request_and_lose_no_event(subtests, write, sell, nodes, count):
-    steps = ["start", sell, f"releases={count}", "close"]
-    run_steps(subtests, "releasing_cluster.py", write("till", f"--nodes={nodes}"), *steps, jar=NODE_JAR)
+@pytest.mark.parametrize(("nodes", "workers", "count"), [(3, 1, 30), (5, 0, 10)])
+def test_releases_and_rollbacks_fail_no_request_and_lose_no_event(
+    subtests, write, sell, nodes, workers, count
+):
+    steps = ["start", *["worker"] * workers, sell, f"releases={count}", "close"]
+    stack = write("till", f"--nodes={nodes}", "--set=cloud.worker_mode=standalone")
+    run_steps(subtests, "releasing_cluster.py", stack, *steps, jar=NODE_JAR)
+
+
+def test_large_jars_survive_new_nodes_and_a_restore(subtests, write, sell):
+    steps = ["start", sell, "large=32", "close", "roll_back_on_new_nodes", "restore"]
+    run_steps(subtests, "releasing_cluster.py", write("till"), *steps, jar=NODE_JAR)
 
 
 def test_every_interrupted_release_ends_with_one_version(subtests, write, sell):
-    faults = ["broken", "kill_cli=Starting", "kill_cli=Saving", "kill_releasing_leader", "large=7"]
+    faults = ["broken", "kill_cli=Starting", "kill_cli=Saving", "kill_releasing_leader", "large=32"]
     run_steps(subtests, "releasing_cluster.py", write("till"), "start", sell, *faults, "close", jar=NODE_JAR)
+
+
+def test_without_its_repair_a_killed_node_fails_the_calls_of_the_others(subtests, write, sell):
+    stack = write("remote", java=f"{SHARED_HOST} -Daether-infra.repairs=omit=local-calls")
+    run_steps(subtests, "releasing_cluster.py", stack, "start", sell, "miss_follower", jar=NODE_JAR)
 
 
 @pytest.fixture

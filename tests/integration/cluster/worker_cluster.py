@@ -45,7 +45,8 @@ class WorkerCluster(RejoiningCluster):
             self.wait_for("the load balancer uses the worker", lambda: self.readers.uses([worker]))
         self.wait_for("the workers have reported", self.have_reported)
         assert worker.get(f"{API}/config", change={"key": "a", "value": "b"})[0] == HTTPStatus.FORBIDDEN
-        assert {"aether_infra_core_node 0", "aether_infra_joined 1"} <= worker.metrics()
+        metrics = {"aether_infra_core_node 0", "aether_infra_joined 1"}
+        self.wait_for("the worker's metrics", lambda: metrics <= worker.metrics())
 
     def have_reported(self) -> bool:
         running = [

@@ -1,7 +1,6 @@
 """Autoscaling and a rolling update fail no request, on real pods. With `AETHER_NODE_JAR`, the nodes are real too."""
 
 import re
-import socket
 import subprocess
 import time
 from collections import Counter
@@ -13,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from bursts import send_burst
 from cli_process import CLI, run_cli
 from control_plane import wait_until
 from real_pods.background import repeating, traffic
@@ -39,7 +39,6 @@ SETTINGS = (
     "node.resources.cpu_request=300m",
 )
 INIT = "init --cloud kubernetes --single-host --demo --yes --min-nodes 4 --max-nodes 5"
-BURST = 200
 
 
 @pytest.fixture
@@ -63,7 +62,7 @@ def cluster(
 
 def deploy(cluster: PodCluster) -> str:
     """Deploy small pods and the demo, and return a client's key."""
-    run_cli(*INIT.split(), *(f"--set={each}" for each in SETTINGS))
+    run_cli(*INIT.split(), f"--image={IMAGE}", *(f"--set={each}" for each in SETTINGS))
     text = re.sub(r"(?m)^single_host = .*", "availability_zones = 3", FILE.read_text("utf-8"))
     FILE.write_text(text.replace(IMAGE, f"{IMAGE}@{cluster.image.digest}"), "utf-8")
     show(output := run_cli("deploy", "--yes"))
@@ -87,15 +86,6 @@ def wait_for_workers(cluster: PodCluster, number: int) -> None:
     workers = partial(list_pods, cluster, "aether-role=worker")
     wait_until(lambda: time.sleep(1) or list(map(is_ready, workers())) == [True] * number)
     show(f"workers: {number}")
-
-
-def send_burst(address: str, key: str) -> None:
-    """Pipelined requests cost the node much more CPU than the client."""
-    head = f"GET /hello/you HTTP/1.1\r\nHost: shop\r\nX-API-Key: {key}\r\n"
-    with socket.create_connection((address, 8070), 60) as client:
-        client.sendall((f"{head}\r\n" * BURST + f"{head}Connection: close\r\n\r\n").encode())
-        while client.recv(2**16):
-            pass
 
 
 @contextmanager
@@ -130,7 +120,7 @@ def test_neither_autoscaling_nor_a_rolling_update_fails_a_request(
     wait_for_workers(cluster, 1)
     (worker,) = list_pods(cluster, "aether-role=worker")
     with serve_metrics(cluster):
-        with repeating(partial(send_burst, worker.status.pod_ip, key), 0):
+        with repeating(partial(send_burst, worker.status.pod_ip, 8070, "/hello/you", key), 0):
             wait_for_workers(cluster, 2)
         with (
             traffic(service, key) as inside,
