@@ -77,9 +77,9 @@ def _direct_opener() -> urllib.request.OpenerDirector:
 
 
 @cache
-def _proxy_opener() -> urllib.request.OpenerDirector:
+def _proxy_opener(**proxies: str) -> urllib.request.OpenerDirector:
     """Each opener reads all the system's CA certificates, which takes longer than a request."""
-    return urllib.request.build_opener(_NoRedirects)
+    return urllib.request.build_opener(_NoRedirects, urllib.request.ProxyHandler(proxies))
 
 
 @frozen
@@ -197,7 +197,7 @@ class ManagementApi:
         headers = {"Content-Type": type_}
         if self.key:
             headers["X-API-Key"] = self.key
-        opener = _direct_opener() if is_loopback(self.url) else _proxy_opener()
+        opener = _direct_opener() if is_loopback(self.url) else _proxy_opener(**urllib.request.getproxies())
         try:
             request = urllib.request.Request(url, body, headers, method=method)  # noqa: S310 - the operator's URL
             with opener.open(request, timeout=timeout) as response:
