@@ -51,7 +51,7 @@ final class JarExchange {
             return Optional.empty();
         }
         if (files.find(parts.group(1)).isEmpty()) {
-            files.add(parts.group(1), output -> store.copy(parts.group(2), output));
+            files.retired().add(parts.group(1), output -> store.copy(parts.group(2), output));
         }
         return files.find(parts.group(1));
     }

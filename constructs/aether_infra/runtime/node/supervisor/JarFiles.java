@@ -10,7 +10,7 @@ import module java.base;
 public record JarFiles(Path directory, int port) {
     private static final String DIRECTORY_PROPERTY = "aether-infra.jars";
     private static final String PORT_PROPERTY = "aether-infra.jars-port";
-    /** The subdirectory for the JARs of slices that have stopped. */
+    /** The subdirectory for the JARs of slices that have stopped, and for copies from the volume. */
     private static final String RETIRED = "retired";
     /** On a VM, `/tmp` counts as the container's memory. */
     private static final long MAX_RETIRED_BYTES = 32 << 20;
@@ -28,6 +28,11 @@ public record JarFiles(Path directory, int port) {
     /** The options with which {@link #ofAether} returns this object. */
     String formatOptions() {
         return "-D" + DIRECTORY_PROPERTY + "=" + directory + " -D" + PORT_PROPERTY + "=" + port;
+    }
+
+    /** The files that may be removed while no slice uses them. */
+    JarFiles retired() {
+        return new JarFiles(directory.resolve(RETIRED), 0);
     }
 
     Optional<Path> find(String sha1) {

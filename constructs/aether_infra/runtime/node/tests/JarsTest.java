@@ -76,7 +76,8 @@ final class JarsTest {
         equal(Optional.empty(), nodes.getFirst().files().obtain(SHA1, PATH));
         nodes.get(2).save(JAR);
         check(Arrays.equals(JAR, Files.readAllBytes(nodes.getFirst().files().obtain(SHA1, PATH).orElseThrow())), "the bytes");
-        equal(List.of(SHA1), List.of(nodes.getFirst().files().directory().toFile().list()));
+        equal(Set.of(SHA1, "retired"), Set.of(nodes.getFirst().files().directory().toFile().list()));
+        equal(List.of(SHA1), List.of(nodes.getLast().files().retired().directory().toFile().list()));
     }
 
     static void testNoPathLeavesTheDirectoryOfTheApplications(Path directory) throws IOException {
