@@ -81,11 +81,10 @@ class UploadRules:
     def check_size(self, jar: Slice) -> Iterator[Problem]:
         """Yield the problem with the size of a JAR."""
         size = f"has {len(jar.content) / MIB:.1f} MiB"
+        is_risky = self._is_limited and len(jar.content) > LARGE_JAR_MIB * MIB
         if _size_as_given(jar) > MAX_REPAIRED_JAR_MIB * MIB:
             yield Problem(jar.name, f"{size}, which is more than {MAX_REPAIRED_JAR_MIB} MiB", MAVEN_HINT)
-        elif not self._is_limited or len(jar.content) <= LARGE_JAR_MIB * MIB:
-            return
-        elif not (self._jvms.have_repairs or self._is_recorded(jar.content)):
+        elif is_risky and not (self._jvms.have_repairs or self._is_recorded(jar.content)):
             nodes = ", ".join(self._jvms.without_repairs)
             message = (
                 f"{size}, and the limit is {MAX_JAR_MIB} MiB while the repairs are not active on {nodes}"
